@@ -60,7 +60,7 @@ def test_while_the_disk_takes_nothing_they_wait_beside_it_in_their_order(host):
 def test_what_can_be_stored_nowhere_is_trouble(host):
     full(host, notices.FOLDER)
     full(host, notices.BESIDE)
-    with pytest.raises(StoreError, match=r"is lost: /run/trialboot/notices: "):
+    with pytest.raises(StoreError, match=r"cannot be stored: /run/trialboot/notices: "):
         notices.add(host, [delivery()])
 
 

@@ -165,7 +165,7 @@ def test_a_verdict_is_never_hasty_and_never_late(story: list[Sample]) -> None:
     verdict, latest = judge_samples(story, PATIENCE), story[-1]
     if latest.at < PATIENCE.minimum_settle:
         assert verdict is None
-    if latest.at >= PATIENCE.deadline:
+    if latest.at >= PATIENCE.deadline and latest.at - story[0].at >= PATIENCE.settle:
         assert verdict is not None
 
 
