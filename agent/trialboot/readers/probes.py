@@ -14,6 +14,7 @@ from typing import Final
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.places import RUN
+from trialboot.core.verify.loadlog import last_lines
 from trialboot.core.verify.loadtest import Accepted, Probe, RefusedProgram
 from trialboot.host import confined
 from trialboot.host.bpf import ProgramRefusedError, Syscall, bpf, create_map, load_program
@@ -36,7 +37,6 @@ _RULE_SECONDS: Final = 6.0
 _MARK_SECONDS: Final = 2 * _RULE_SECONDS + 1
 _MARK_MEMORY: Final = 1 << 30
 _MOST_WORDS: Final = 4096  # bytes
-_LINES: Final = 6
 
 
 def _instruction(code: int, register: int = 0, *, source: int = 0, number: int = 0) -> bytes:
@@ -86,7 +86,7 @@ def _run(probe: Callable[[], None]) -> Accepted | RefusedProgram | Unknown:
         if not lines:
             return Unknown(f"the kernel said {error.strerror}, and its verifier nothing")
         word = errno.errorcode.get(error.errno or 0, str(error.errno))
-        return RefusedProgram(program="probe", error=word, log=tuple(lines[-_LINES:]))
+        return RefusedProgram(program="probe", error=word, log=last_lines(lines))
     except OSError as error:
         return Unknown(f"{error.filename}: {error.strerror}")
     return Accepted()

@@ -21,6 +21,8 @@ _FAILED: Final = (
     regex(r"libbpf: load bpf program failed: (?P<error>.+)"),
 )
 _PROGRAM: Final = regex(r"libbpf: failed to load program '(?P<program>.*)'")
+_PER_FUNCTION: Final = regex(r"subprog \d+ \(.*\) \w+ insns_self ")
+"""Statistics of Linux 7.3: a line for each function, all behind the reason."""
 _UNRESOLVED: Final = "<invalid CO-RE relocation>"
 _LONGEST_LINE: Final = 400
 
@@ -55,7 +57,12 @@ def judge_failure(
         return Unknown(f"{program} was not loaded: {words}, and the verifier said nothing")
     if any(_UNRESOLVED in line for line in log):
         return Unknown(f"{program} was not loaded: a type of the kernel's was not found")
-    return RefusedProgram(program=program, error=error, log=log[-LINES_KEPT:])
+    return RefusedProgram(program=program, error=error, log=last_lines(log))
+
+
+def last_lines(log: Sequence[str]) -> tuple[str, ...]:
+    """Return the end of a verifier's log, which has the reason."""
+    return tuple([line for line in log if not _PER_FUNCTION.match(line)][-LINES_KEPT:])
 
 
 def _last_failure(lines: Sequence[str]) -> tuple[str, str] | None:

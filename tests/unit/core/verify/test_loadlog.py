@@ -59,6 +59,12 @@ def test_a_refusal_with_the_verifiers_log_is_one(messages: list[str], error: str
     assert parse_failure(messages, NAMES) == RefusedProgram(program="probe", error=error, log=LOG)
 
 
+def test_the_reason_is_kept_behind_the_statistics_of_many_functions() -> None:
+    each = [f"subprog {n} (f{n}) static insns_self 9 insns_total 9 stack 8" for n in range(9)]
+    found = parse_failure(version_1("-EACCES", *LOG[:2], *each, LOG[2]), NAMES)
+    assert found == RefusedProgram(program="probe", error="EACCES", log=LOG)
+
+
 @pytest.mark.parametrize(
     ("messages", "why"),
     [
