@@ -3,7 +3,7 @@ typedef unsigned int u32;
 typedef unsigned long long u64;
 
 struct __sk_buff {
-	u32 len, pkt_type, mark;
+	u32 len, pkt_type, mark, queue_mapping, protocol, vlan_present, vlan_tci;
 };
 
 struct bpf_sock;

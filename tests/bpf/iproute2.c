@@ -80,7 +80,7 @@ SEC("2/1") int tail_first(struct __sk_buff *skb)
 	u32 key = skb->mark;
 	struct pair *value = map_lookup(&test_state, &key);
 
-	test_seen = skb->mark;
+	test_seen = skb->vlan_tci; /* the context of XDP ends before it */
 	tail_call(skb, &test_calls, 0x2);
 	tail_call(skb, &test_policies, 1);
 	return value ? (int)value->values[1] : -1;

@@ -14,7 +14,7 @@
 	{                                                               \
 		if (skb->len == 64 + n)                                 \
 			tail_call(skb, &test_calls, skb->mark & 31);    \
-		BRANCHES(skb, 12);                                      \
+		BRANCHES(skb, 8);                                       \
 	}
 
 ALL(DECLARE)

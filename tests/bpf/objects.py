@@ -27,12 +27,14 @@ OBJECTS: Final = {
     "iproute2_too_large": ("too_large.c", ('-DSECTION="2/7"',)),
     "large": ("large.c", ()),
     "set_retval": ("set_retval.c", ()),
-    "small_enough": ("too_large.c", ("-DSLOTS=18",)),
+    "small_enough": ("too_large.c", ("-DSLOTS=11",)),
     "too_large": ("too_large.c", ()),
 }
 """Name -> source and definitions. All load on every kernel from 5.10 on, but `too_large` on none,
 and `set_retval` on none from 7.2 on. Those of `iproute2` are in the form that Cilium's have up to
 1.17."""
+TOO_LARGE: Final = r"BPF program is too large\. Processed 1000001 insn|the limit on cost or memory"
+"""What verifiers say of `too_large`: most count instructions, a newer one its cost."""
 
 
 def build(name: str) -> bytes:

@@ -1,5 +1,5 @@
-/* The verifier, which must prove every path, gives up after a million instructions: 28 slots are
- * too many for every kernel, 18 load everywhere.
+/* The verifier, which must prove every path, gives up at some point: 28 slots are too many for
+ * every kernel, 11 load everywhere.
  */
 #include "cni.h"
 #include "branches.h"

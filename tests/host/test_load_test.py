@@ -3,8 +3,10 @@
 import ctypes
 import os
 import platform
+import re
 import signal
 import struct
+import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -12,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from tests.bpf.objects import build
+from tests.bpf.objects import TOO_LARGE, build
 from tests.fakes.folder import folder_host
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.trial.events import Judgement
@@ -104,7 +106,7 @@ def test_what_is_too_large_is_refused_in_the_kernels_words(name: str) -> None:
     found = load_confined(build(name), "a.o", seconds=60)
     assert isinstance(found, RefusedProgram), found
     assert (found.program, found.error) == ("cil_too_large", "E2BIG")
-    assert "BPF program is too large. Processed 1000001 insn" in found.log
+    assert [line for line in found.log if re.search(TOO_LARGE, line)]
 
 
 @pytest.mark.parametrize("name", ["set_retval", "iproute2_set_retval"])
@@ -127,11 +129,12 @@ def test_another_refusal_comes_with_the_verifiers_steps(name: str) -> None:
 
 
 def _with_any_answer(name: str) -> bytes:
-    """Take «mov r0, 1» out of an object: what the helper answers stays, which may be anything."""
+    """Make an object return what bpf_get_prandom_u32 answers, and not 1."""
     raw = build(name)
     code = b"\xb7\x00\x00\x00\x01\x00\x00\x00"
     assert raw.count(code) == 1
-    return raw.replace(code, b"\x05" + bytes(7))
+    random = raw.replace(b"\x85\x00\x00\x00\xbb", b"\x85\x00\x00\x00\x07")
+    return random.replace(code, b"\x05" + bytes(7))
 
 
 @pytest.mark.parametrize(
@@ -165,9 +168,11 @@ def test_a_load_that_takes_too_long_is_no_verdict() -> None:
 def test_nothing_stays_loaded() -> None:
     found = load_confined(build("large"), "bpf_lxc.o")
     assert isinstance(found, Accepted)
-    assert {program.tag for program in found.programs}.isdisjoint(
-        program.tag for program in read_loaded()
-    )
+    left, until = {program.tag for program in found.programs}, time.monotonic() + 30
+    # The kernel empties prog arrays a little later, and a test beside this one loads the same.
+    while left and time.monotonic() < until:
+        left &= {program.tag for program in read_loaded()}
+    assert not left
 
 
 def test_every_probe_has_an_answer() -> None:

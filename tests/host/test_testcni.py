@@ -72,6 +72,7 @@ class Node:
     thread: ThreadPoolExecutor
     folder: Path
     cgroup: Path
+    settings: dict[str, str] = field(default_factory=dict)
     started: list[subprocess.Popen[str]] = field(default_factory=list)
 
     def do(self, deed: Callable[[], Answer]) -> Answer:
@@ -88,7 +89,12 @@ class Node:
         """Start the CNI there and wait until it is ready or has given up."""
         place = self.folder / "notify"
         place.unlink(missing_ok=True)
-        given = {"PATH": os.environ["PATH"], "CGROUP": str(self.cgroup)} | environment
+        given = {
+            "PATH": os.environ["PATH"],
+            "CGROUP": str(self.cgroup),
+            **self.settings,
+            **environment,
+        }
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as told:
             told.bind(str(place))
             process = self.do(lambda: _start(given | {"NOTIFY_SOCKET": str(place)}))
@@ -225,9 +231,9 @@ def _names(target: int, hook: bpf.Attach) -> list[str]:
 
 @pytest.fixture
 def accepting(node: Node) -> Node:
-    """A node whose kernel lets the CNI start, and knows tcx."""
+    """A node whose CNI starts, if need be as one that was repaired for this kernel; with tcx."""
     if _release() >= FIRST_REFUSING:
-        pytest.skip(f"Linux {os.uname().release} refuses bpf_set_retval with a context")
+        node.settings["SCALAR"] = "1"
     try:
         node.query(NIC, bpf.Attach.TCX_INGRESS)
     except OSError as error:
@@ -248,7 +254,7 @@ def _run_once(node: Node, **environment: str) -> str:
 @pytest.mark.skipif(_release() < FIRST_REFUSING, reason="this kernel accepts the probe")
 def test_a_kernel_that_refuses_the_probe_leaves_the_hooks_empty(node: Node) -> None:
     cni = node.start()
-    assert 'msg="failed to probe bpf_set_retval: load program: EINVAL: ' in cni.log()
+    assert re.search('msg="failed to probe bpf_set_retval: .* R1 is not a scalar', cni.log())
     _assert_nothing_done(node, cni)
 
 

@@ -1,12 +1,13 @@
 """The load test under a real systemd: its sandboxes let it load, and nothing of it stays."""
 
+import re
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from tests.bpf.objects import build
+from tests.bpf.objects import TOO_LARGE, build
 from tests.fakes.folder import write
 from tests.system.conftest import on_each_suite
 from tests.system.nspawn import Machine
@@ -108,7 +109,7 @@ def test_objects_are_kept_after_a_sound_verdict_with_what_this_kernel_says(
     controls = {Path(one.name).stem: one.control for one in kept.objects}
     assert controls.keys() == set(COMPILED)
     assert isinstance(controls["too_large"], RefusedProgram)
-    assert "BPF program is too large. Processed 1000001 insn" in controls["too_large"].log
+    assert re.search(TOO_LARGE, "\n".join(controls["too_large"].log))
     taken = {name: c for name, c in controls.items() if isinstance(c, Accepted)}
     assert {"cilium", "large", "small_enough"} <= taken.keys()
     assert all(program.verified_instructions for c in taken.values() for program in c.programs)
@@ -141,7 +142,7 @@ def test_another_kernel_is_asked_for_all_of_them_and_nothing_of_that_stays(
     assert (check.answer, check.proof) == (CheckAnswer.FAIL, True)
     (reason,) = (line for line in check.reasons if "too_large.o" in line)
     assert "program cil_too_large is refused" in reason
-    assert f"(E2BIG), {OTHER_KERNEL} took it: BPF program is too large" in reason
+    assert re.search(TOO_LARGE, reason.partition(f"(E2BIG), {OTHER_KERNEL} took it: ")[2])
     assert not [note for note in check.notes if "was not tested" in note]
 
     assert traces(machine) == before
