@@ -15,7 +15,9 @@ _COMMAND: Final = """
 import sys
 from pathlib import Path
 from trialboot.cli.commands import main
+from trialboot.host.collector import collect_rarely
 from trialboot.host.door import Host, utc_now
+collect_rarely()
 sys.exit(main(["status"], Host(root=Path(sys.argv[1]), now=utc_now)))
 """
 

@@ -1,9 +1,5 @@
 """Makes the outlook: what runs, what would boot next, and what that changes."""
 
-import gc
-from collections.abc import Iterator
-from contextlib import contextmanager
-
 from trialboot.config import read_config
 from trialboot.core.bootset import UNREAD
 from trialboot.core.commandline import word_of
@@ -141,19 +137,6 @@ def read_outlook(
     )
 
 
-@contextmanager
-def _no_garbage_collection() -> Iterator[None]:
-    """Pause Python's search for cycles: many thousand new tuples start it again and again."""
-    was_enabled = gc.isenabled()
-    gc.disable()
-    try:
-        yield
-    finally:
-        if was_enabled:
-            gc.enable()
-
-
-@_no_garbage_collection()
 def read_outlook_now(host: Host, trial: Trial) -> Outlook:
     """Read a snapshot and return its outlook; nothing is stored. Raises `HostError`."""
     links: Links = {}
