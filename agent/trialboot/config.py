@@ -143,9 +143,9 @@ class Fleet:
     """The section `fleet`: how this node and others take turns in trying a change."""
 
     like: str = ""
-    """Only nodes with the same word take one another's proof for their own."""
+    """Only nodes with the same word rely on one another's successful trials."""
     late_seconds: float = 0.0
-    """A proof has to be so old before this node follows it."""
+    """Another node's success has to be this old before this node follows it."""
     lock: str = ""
     """The base URL of a FleetLock server, as `core.fleet.fleetlock` parses it."""
     group: str = "default"

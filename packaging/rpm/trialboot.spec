@@ -196,7 +196,7 @@ if [ ! -e /boot/grub/grub.cfg ] && [ ! -e /boot/trialboot ] && [ ! -e /efi/trial
     [ ! -e /boot/efi/trialboot ] && [ ! -e /var/lib/trialboot/decision.json ]; then
     exit 0
 fi
-if ! timeout 600 /usr/bin/python3 -I -B -m trialboot.workers.release; then
+if ! timeout 600 /usr/bin/python3 -I -B -m trialboot.workers.uninstall; then
     echo "trialboot: the boot loader could not be given back to the host." >&2
     echo "trialboot: GRUB: «grub2-editenv - list» tells, as trialboot_admin_saved, what was saved before." >&2
     echo "trialboot: «grub2-editenv - unset saved_entry», «grub2-editenv - unset next_entry», remove" >&2

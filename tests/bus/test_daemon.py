@@ -483,7 +483,7 @@ def test_what_a_pre_check_refuses_is_not_armed_until_the_operator_allows_it(
     assert machine.state()["refused"] is None
 
 
-def test_a_damaged_known_good_is_told_loudly_and_mended(machine: Machine) -> None:
+def test_a_damaged_known_good_is_told_loudly_and_repaired(machine: Machine) -> None:
     machine.remembers(Decision(trial=EARNED))
     damaged = outlook(damage=("/lib/modules/6.1-good lacks modules.dep",))
     machine.script(snapshot=[damaged, outlook()])
@@ -493,7 +493,7 @@ def test_a_damaged_known_good_is_told_loudly_and_mended(machine: Machine) -> Non
     assert told
 
 
-def test_a_known_good_that_cannot_be_mended_holds_no_verdict_up(machine: Machine) -> None:
+def test_a_known_good_that_cannot_be_repaired_holds_no_verdict_up(machine: Machine) -> None:
     machine.remembers(Decision(trial=EARNED))
     why = "/lib/modules/6.1-good lacks modules.dep"
     machine.script(snapshot=[outlook(damage=(why,))], pin=[failing("pin", "no room")])
@@ -1326,7 +1326,7 @@ def test_what_an_earlier_boot_wished_is_replaced_by_what_is_true_now(machine: Ma
     wait_for("the delivery", lambda: machine.state()["cluster"]["seen_at"])
     found = store.load_delivered(machine.host)
     assert isinstance(found, store.Delivered)
-    assert (found.wish.boot, found.cordoned) == (BOOT, False)
+    assert (found.desired.boot, found.cordoned) == (BOOT, False)
 
 
 def test_without_a_cluster_nobody_is_asked(machine: Machine) -> None:

@@ -6,7 +6,7 @@ import pytest
 
 from tests.bus.conftest import AT, NEW, SNAPSHOT, Machine, outlook, record, wait_for
 from tests.bus.test_daemon import EARNED
-from trialboot.core.fleet.board import Asked, Leave, Membership
+from trialboot.core.fleet.board import Asked, Membership, Permission
 from trialboot.core.fleet.look import Looked
 from trialboot.core.trial.values import Decision
 from trialboot.core.words import Answer, Phase
@@ -18,9 +18,9 @@ FLEET = "trialboot-fleet.service"
 LATER = "2099-01-01T00:00:00Z"
 
 
-def answers(leave, **more):
+def answers(permission, **more):
     """Script a look that finds this answer for the new boot set."""
-    asked = Asked(at=AT, leave=leave, fingerprint=NEW.boot_set.fingerprint)
+    asked = Asked(at=AT, permission=permission, fingerprint=NEW.boot_set.fingerprint)
     files = {store.ASKED: asked, store.MEMBERSHIP: Membership(seen=True, looked_at=LATER)}
     return {"files": {path: record(value) for path, value in {**files, **more}.items()}}
 
@@ -37,7 +37,7 @@ def member(machine: Machine) -> Machine:
 def test_a_candidate_that_waits_is_asked_for_and_the_answer_speaks_against_a_reboot(
     member: Machine,
 ) -> None:
-    member.script(fleet=[answers(Leave(answer=Answer.WAIT, why="worker-1 tries it first"))])
+    member.script(fleet=[answers(Permission(answer=Answer.WAIT, why="worker-1 tries it first"))])
     member.runs()
     state = wait_for("the answer", lambda: member.state()["fleet"] and member.state())
     assert state["fleet"]["answer"] == "wait"
@@ -49,7 +49,7 @@ def test_a_candidate_that_waits_is_asked_for_and_the_answer_speaks_against_a_reb
 
 
 def test_the_operator_lets_a_node_go_alone(member: Machine) -> None:
-    member.script(fleet=[answers(Leave(answer=Answer.WAIT, why="worker-1 tries it first"))])
+    member.script(fleet=[answers(Permission(answer=Answer.WAIT, why="worker-1 tries it first"))])
     member.runs()
     wait_for("the answer", lambda: member.state()["fleet"]["answer"])
     member.ask("GoAlone", "a fix in a hurry")
@@ -59,7 +59,7 @@ def test_the_operator_lets_a_node_go_alone(member: Machine) -> None:
 
 
 def test_its_turn_makes_this_host_ask_for_a_reboot(member: Machine) -> None:
-    go = Leave(answer=Answer.GO, why="this node tries it first")
+    go = Permission(answer=Answer.GO, why="this node tries it first")
     calls = Looked(boot="boot-now", calls=True)
     member.script(fleet=[answers(go, **{LOOKED: calls})])
     member.runs()

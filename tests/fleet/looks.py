@@ -109,8 +109,8 @@ class Looks:
         self._loop.close()
 
     @property
-    def why_no_leave(self) -> str:
-        return self._looks.why_no_leave
+    def why_no_permission(self) -> str:
+        return self._looks.why_no_permission
 
     def pass_time(self) -> None:
         """Let the kernel say how long it runs."""
@@ -179,8 +179,8 @@ class Looks:
         after = remember(board, member, found, boot=self._boot, now=now)
         if after != known.last or found.entry != board.entry_of(self._node) or not membership.seen:
             return _Quiet()
-        if found.leave != asked.leave:
-            asked = replace(asked, at=now, leave=found.leave)
+        if found.permission != asked.permission:
+            asked = replace(asked, at=now, permission=found.permission)
             store.save(self._host, store.ASKED, asked, mode=0o644)
         self._known = replace(known, asked=asked, membership=replace(membership, looked_at=now))
         times = [entry.at for entry in board.entries]

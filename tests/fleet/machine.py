@@ -128,7 +128,7 @@ class Machine:
         self._looks.pass_time()
         self._spared, self._looks.spared = self.count_spared(), 0
         ask_fleet.work(self.host)
-        answer = store.load(self.host, store.LEAVE, Asked)
+        answer = store.load(self.host, store.PERMISSION, Asked)
         candidate = armed_candidate(self.decision)
         turn = take_turn(
             GoingDown(
@@ -164,8 +164,8 @@ class Machine:
 
     def has_ended_trial(self) -> bool:
         """Answer what kured waits for after a reboot: another one is safe, if it tries nothing."""
-        leave = self._looks.why_no_leave
-        held_back = why_held_back(self.decision.trial, self.outlook, no_leave=leave)
+        permission = self._looks.why_no_permission
+        held_back = why_held_back(self.decision.trial, self.outlook, no_permission=permission)
         return set(self._against_reboot()) <= {held_back}
 
     def _against_reboot(self) -> tuple[str, ...]:
@@ -175,13 +175,13 @@ class Machine:
             package_run="",
             unfinished=bool(self.decision.todo),
             stale=False,
-            no_leave=self._looks.why_no_leave,
+            no_permission=self._looks.why_no_permission,
         )
 
     def boots_another(self) -> bool:
         """Answer «trialboot next --exit-code»."""
-        leave = self._looks.why_no_leave
-        return boots_another(self.decision.trial, self.outlook, no_leave=leave) is True
+        permission = self._looks.why_no_permission
+        return boots_another(self.decision.trial, self.outlook, no_permission=permission) is True
 
     def is_reboot_required(self) -> bool:
         """Answer what unattended-upgrades asks."""

@@ -243,7 +243,7 @@ def test_incident_17_what_goes_to_another_node_is_dropped_and_the_host_reaches_i
 
     before, now = on_node(look)
     check = proof_check(now, remembered(before, ()))
-    assert (check.answer, check.proof) == (CheckAnswer.FAIL, False)
+    assert (check.answer, check.conclusive) == (CheckAnswer.FAIL, False)
     assert check.reasons == tuple(
         f"{target} is not reached from 1 pod (lxc*): no answer; it was on the last sound boot"
         for target in (OTHER, PING)

@@ -52,8 +52,8 @@ def test_a_trial_cordons_its_node_and_a_sound_one_uncordons_it(host, kube):
     assert (delivered.cordoned, delivered.foreign) == (True, False)
     (seen,) = found(kube)
     assert seen["spec"]["unschedulable"]
-    receipt = json.loads(seen["metadata"]["annotations"]["trialboot.io/cordoned"])
-    assert receipt["by"] == "trialboot"
+    ownership = json.loads(seen["metadata"]["annotations"]["trialboot.io/cordoned"])
+    assert ownership["by"] == "trialboot"
     (event,) = found(kube, "event")
     assert (event["reason"], event["involvedObject"]["name"]) == (NOTICE.reason, "node-a")
     assert not deliver(host, PROVEN).cordoned

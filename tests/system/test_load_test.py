@@ -139,7 +139,7 @@ def test_another_kernel_is_asked_for_all_of_them_and_nothing_of_that_stays(
     found = load(machine, RESULT, LoadTest)
     assert {Path(one.name).stem for one in found.objects} == set(COMPILED)
     check = load_check(load(machine, MANIFEST, Manifest), found, machine.boot_id())
-    assert (check.answer, check.proof) == (CheckAnswer.FAIL, True)
+    assert (check.answer, check.conclusive) == (CheckAnswer.FAIL, True)
     (reason,) = (line for line in check.reasons if "too_large.o" in line)
     assert "program cil_too_large is refused" in reason
     assert re.search(TOO_LARGE, reason.partition(f"(E2BIG), {OTHER_KERNEL} took it: ")[2])

@@ -61,7 +61,7 @@ def test_a_reboot_asks_while_there_is_a_network_and_then_points_the_boot_loader(
     assert order[4:] == ["trialboot-take", "trialboot-kexec"]
     host = folder_host(machine.place)
     asked = store.load(host, "/srv/trialboot-ask/leave", Asked)
-    assert asked.leave.answer is Answer.AWAY
-    assert "no kubelet credential found" in asked.leave.why
+    assert asked.permission.answer is Answer.AWAY
+    assert "no kubelet credential found" in asked.permission.why
     trouble = store.load(host, "/srv/trialboot-take/take-turn.trouble", store.Trouble)
     assert "what this reboot boots is not known: " in trouble.why, "there is no boot loader here"

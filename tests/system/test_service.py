@@ -61,7 +61,7 @@ def test_the_first_day(machine: Machine) -> None:
     observes = "trialboot only observes; next: trialboot doctor\n"
     assert observes in machine.run(apt("install", PACKAGE))
 
-    # A package's script fails: no reboot before it is mended.
+    # A package's script fails: no reboot before it is repaired.
     (machine.place / toys.FAIL[1:]).touch()
     machine.run(apt("install", "toy-fails"), fine=(100,))
     may_reboot = ("sh", "-c", "trialboot may-reboot; echo ended with $?")
@@ -180,7 +180,7 @@ def test_a_reload_reads_drop_ins_and_refuses_a_mistake(machine: Machine) -> None
     machine.wait_for(STATUS, '"mode": "armed"')
 
 
-def test_a_mended_configuration_starts_the_daemon_at_once(machine: Machine) -> None:
+def test_a_repaired_configuration_starts_the_daemon_at_once(machine: Machine) -> None:
     """However often somebody has tried before: systemd stops what keeps dying for ten minutes."""
     drop_in = make_a_mistake(machine)
     for _ in range(7):

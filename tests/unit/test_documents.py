@@ -151,7 +151,7 @@ def empty_state() -> dict[str, Any]:
         mode="observe",
         trial=Trial(),
         outlook=None,
-        wished_cordon=False,
+        desires_cordon=False,
         delivered=None,
         waiting=False,
         trouble=(),

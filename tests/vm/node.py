@@ -24,7 +24,7 @@ from tests.vm.releases import NEXT, USUAL
 REPOSITORY = Path(__file__).resolve().parents[2]
 NODE = "node-a"
 STATE = "/run/trialboot/state.json"
-RECEIPT = "trialboot.io/cordoned"
+OWNERSHIP = "trialboot.io/cordoned"
 KNOWN_GOOD = "trialboot-known-good"
 CONFIGURATION = "/etc/trialboot/trialboot.toml"
 
@@ -218,10 +218,10 @@ class Node(Machine):
     def is_cordoned(self) -> bool:
         return self.in_cluster()["spec"].get("unschedulable") is True
 
-    def receipt(self) -> Any:
+    def ownership(self) -> Any:
         """Our own mark on the Node; empty if there is none."""
         notes = self.in_cluster()["metadata"].get("annotations") or {}
-        return json.loads(notes.get(RECEIPT, "{}"))
+        return json.loads(notes.get(OWNERSHIP, "{}"))
 
     def condition(self) -> Any:
         """The condition BootProven; empty if there is none."""

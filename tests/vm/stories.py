@@ -13,7 +13,7 @@ from tests.bpf import objects
 from tests.vm import hosts, loaderfiles
 from tests.vm.hosts import BASE, Host
 from tests.vm.image import Image
-from tests.vm.node import RECEIPT, Node, Say, kept_disk, steady_disk
+from tests.vm.node import OWNERSHIP, Node, Say, kept_disk, steady_disk
 from tests.vm.releases import NEXT, USUAL
 
 GOOD, BAD = USUAL, NEXT
@@ -43,8 +43,8 @@ def incident(node: Node) -> None:
 def fail_and_go_back(node: Node) -> None:
     """Reboot into the armed 7.x, which refuses the CNI's programs, and come back by itself."""
     trial = reboot_into_trial(node)
-    node.wait_cluster("a cordon with our receipt", lambda: node.is_cordoned() and node.receipt())
-    node.say(f"the API server has the cordon, with receipt: {node.receipt()['reason']}")
+    node.wait_cluster("a cordon with our receipt", lambda: node.is_cordoned() and node.ownership())
+    node.say(f"the API server has the cordon, with receipt: {node.ownership()['reason']}")
     fall_back(node, trial)
     assert_failure_was_told(node)
     recover(node)
@@ -77,7 +77,7 @@ def upgrade(node: Node, packages: str = "") -> None:
     node.show("next")
 
 
-def mend_cni(node: Node, words: str = "") -> None:
+def repair_cni(node: Node, words: str = "") -> None:
     """Have a CNI whose programs 7.x takes, too, and these settings, from its next start on."""
     node.write("/etc/default/testcni", "\n".join(["SCALAR=1", *words.split(), ""]))
 
@@ -133,7 +133,7 @@ def recover(node: Node) -> None:
     """Wait until the known-good has proven itself and the cluster knows."""
     node.wait_phase("recovered")
     node.say("recovered: the network is proven on the known-good")
-    node.wait_cluster("no cordon", lambda: not node.is_cordoned() and not node.receipt())
+    node.wait_cluster("no cordon", lambda: not node.is_cordoned() and not node.ownership())
     node.wait_cluster("an Event", lambda: node.events("Recovered"))
     node.say("the API server has the node uncordoned, the receipt gone, and an Event why")
 
@@ -202,8 +202,8 @@ def is_cordon(body: object) -> bool:
         return False
     metadata = body.get("metadata", {})
     assert metadata.get("resourceVersion"), body
-    receipt = json.loads(metadata["annotations"][RECEIPT])
-    assert receipt["by"] == "trialboot"
+    ownership = json.loads(metadata["annotations"][OWNERSHIP])
+    assert ownership["by"] == "trialboot"
     return True
 
 

@@ -34,7 +34,7 @@ def image() -> Image:
 def test_a_good_upgrade_is_blessed_and_a_panic_goes_back(node: Node) -> None:
     stories.boot_known_good(node)
     node.assert_runs(node.good)
-    stories.mend_cni(node)
+    stories.repair_cni(node)
     stories.upgrade(node)
     stories.reboot_into_trial(node)
     stories.wait_blessed(node)

@@ -1,4 +1,4 @@
-"""GRUB stays behind its modules on a real disk: that is told until grub-install has mended it."""
+"""GRUB stays behind its modules on a real disk: that is reported until grub-install has run."""
 
 from __future__ import annotations
 

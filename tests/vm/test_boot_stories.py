@@ -94,7 +94,7 @@ WantedBy=multi-user.target
 def test_a_candidate_that_no_packet_reaches_is_left(node: Node) -> None:
     """S9: bond and cards say «up», the CNI has made everything, and nothing passes."""
     stories.boot_known_good(node)
-    stories.mend_cni(node)
+    stories.repair_cni(node)
     node.write("/etc/systemd/system/deaf.service", DEAF)
     node.exec("systemctl enable deaf.service")
     node.exec(f"sed -i 's/^deadline_seconds = .*/deadline_seconds = 90/' {CONFIGURATION}")

@@ -73,7 +73,7 @@ def test_a_bad_update_never_takes_a_second_node(nodes: tuple[Node, Node]) -> Non
     good, bad = first.good, first.newer
     _both(lambda node: node.exec("systemctl start trialboot-fleet.service"), *nodes)
     _both(stories.upgrade, *nodes)
-    assert not loaderfiles.pending(first), "it waits for a reboot with leave"
+    assert not loaderfiles.pending(first), "it waits for a reboot with permission"
 
     stories.fail_and_go_back(first)
     _wait_said(first, "worse")

@@ -37,7 +37,7 @@ class Reboot:
     """How its programs are attached to the NIC there."""
 
 
-NEW = BAD  # bad only for a CNI that is not mended
+NEW = BAD  # bad only for a CNI that is not repaired
 BEFORE_THE_UPGRADE = (
     Reboot(into=OLD, cni="SEED=1 START_DELAY=40 POD_DELAY=3", via="tc"),
     Reboot(into=OLD, cni="SEED=2 PODS=5 POD_DELAY=4 CHURN=4", via="tc"),
@@ -83,7 +83,7 @@ def test_all_twelve_are_sound(node: Node) -> None:
 def _prove(node: Node, reboot: Reboot) -> None:
     """Reboot; this boot is judged sound, and the load test refuses nothing."""
     before, release = node.release(), node.image.kernels[reboot.into]
-    stories.mend_cni(node, f"{COMPILES} {reboot.cni}")
+    stories.repair_cni(node, f"{COMPILES} {reboot.cni}")
     began = time.monotonic()
     _reboot_into(node, release)
     up = time.monotonic() - began

@@ -40,7 +40,7 @@ def arm(node: Node) -> None:
 
 def test_a_good_candidate_is_blessed(node: Node) -> None:
     """S13: a power cycle tries nothing; a reboot does; the blessed one boots by GRUB."""
-    stories.mend_cni(node)
+    stories.repair_cni(node)
     arm(node)
     node.exec("sync")
     node.kill()
@@ -55,7 +55,7 @@ def test_a_good_candidate_is_blessed(node: Node) -> None:
     assert not loaderfiles.pending(node)
     node.say("the reboot started the candidate by kexec")
     node.wait_phase("trial")
-    node.wait_cluster("a cordon during the trial", node.receipt)
+    node.wait_cluster("a cordon during the trial", node.ownership)
     stories.wait_blessed(node)
     loaderfiles.assert_default_is_whole(node, node.newer)
     node.wait_uncordoned()

@@ -86,7 +86,7 @@ def test_a_menu_in_german_is_given_back_in_german(
     fresh.set_up(package)
     assert MORE in titles(fresh)
     assert fresh.state()["next"]["changes"] == []
-    stories.mend_cni(fresh)
+    stories.repair_cni(fresh)
     line = f"{GERMAN} DEBIAN_FRONTEND=noninteractive apt-get install -y linux-image-{fresh.newer}"
     fresh.exec(line, timeout=900)
     assert fresh.wait_phase("armed")["next"]["wanted"]["release"] == fresh.newer

@@ -24,7 +24,7 @@ def test_a_kernel_that_refuses_a_kept_object_is_left_at_once(node: Node) -> None
     """S8: the CNI would take its time on 7.x; its compiled object is refused before it starts."""
     stories.boot_known_good(node)
     stories.write_objects(node, NAMES)
-    stories.mend_cni(node, COMPILES)
+    stories.repair_cni(node, COMPILES)
     node.write("/etc/systemd/system/testcni.service.d/kubelet.conf", AFTER_THE_LOAD_TEST)
     node.exec("systemctl daemon-reload && systemctl restart testcni.service")
     node.say("the CNI was upgraded: it gives bpf_set_retval a number, and compiles")
@@ -32,11 +32,11 @@ def test_a_kernel_that_refuses_a_kept_object_is_left_at_once(node: Node) -> None
     node.wait_cluster("both objects kept", lambda: _kept(node) == set(NAMES))
     node.say(f"kept, and tried on {node.good}: {', '.join(NAMES)}")
     # All is over before it begins: one that is whole by then is no reason to go.
-    stories.mend_cni(node, f"{COMPILES} START_DELAY=100")
+    stories.repair_cni(node, f"{COMPILES} START_DELAY=100")
 
     trial = stories.reboot_into_trial(node)
     stories.fall_back(node, trial)
-    stories.mend_cni(node, COMPILES)  # at its usual pace again
+    stories.repair_cni(node, COMPILES)  # at its usual pace again
     node.exec("systemctl restart --no-block testcni.service")
     stories.assert_failure_was_told(node)
     stories.recover(node)

@@ -25,7 +25,7 @@ def arm_a_good_one(node: Node) -> bytes:
     """Boot the known-good and arm a good 7.x. Gives the variables from before that."""
     before = node.variables.read_bytes()
     stories.boot_known_good(node)
-    stories.mend_cni(node)
+    stories.repair_cni(node)
     stories.upgrade(node)
     return before
 

@@ -23,7 +23,7 @@ def test_a_good_upgrade_is_blessed(node: Node) -> None:
     """S1: from 6.12 to 7.x, with a CNI whose programs both take."""
     old, new = node.good, node.newer
     stories.boot_known_good(node)
-    stories.mend_cni(node)
+    stories.repair_cni(node)
     node.wait_cluster("BootProven", lambda: node.condition().get("status") == "True")
 
     stories.upgrade(node)
@@ -35,7 +35,7 @@ def test_a_good_upgrade_is_blessed(node: Node) -> None:
     assert not node.is_cordoned()
 
     boot = stories.reboot_into_trial(node)
-    node.wait_cluster("a cordon during the trial", node.receipt)
+    node.wait_cluster("a cordon during the trial", node.ownership)
     assert node.is_cordoned()
     assert not node.grubenv().get("next_entry")
 
@@ -43,7 +43,7 @@ def test_a_good_upgrade_is_blessed(node: Node) -> None:
     assert node.state()["boot"] == boot
     loaderfiles.assert_default_is_whole(node, new)
     assert not node.is_cordoned()
-    assert not node.receipt()
+    assert not node.ownership()
     assert (node.condition()["status"], node.condition()["reason"]) == ("True", "BootProven")
     stories.choose_once(node, old)
     node.reboot_into(old)
@@ -99,7 +99,7 @@ def test_the_api_server_may_be_away(armed: Node) -> None:
     desired = armed.record("/var/lib/trialboot/wish.json")
     assert desired["cordoned"] is True
     assert {n["reason"] for n in desired["notices"]} >= {"TrialRunning", "TrialFailed"}
-    armed.wait_cluster("the cordon that was kept on disk", armed.receipt)
+    armed.wait_cluster("the cordon that was kept on disk", armed.ownership)
     armed.say("the cordon that was kept on disk is delivered")
     stories.recover(armed)
     for reason in ("TrialRunning", "TrialFailed", "Recovered"):

@@ -33,7 +33,7 @@ def try_next(node: Node) -> str:
 def test_a_good_kernel_is_blessed(node: Node) -> None:
     """S16: from 6.12 to 7.x, which then boots from the known-good's entry, with its own words."""
     stories.boot_known_good(node)
-    stories.mend_cni(node)
+    stories.repair_cni(node)
     try_next(node)
     stories.wait_blessed(node)
     loaderfiles.assert_default_is_whole(node, node.newer)

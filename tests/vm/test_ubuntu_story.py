@@ -36,7 +36,7 @@ def starts_since(node: Node, told: int) -> list[str]:
 
 def panic_once(node: Node) -> None:
     """Let the candidate panic before userspace, and see the known-good come back."""
-    stories.mend_cni(node)
+    stories.repair_cni(node)
     # Before userspace forgets that GRUB has tried.
     stories.spoil_start(node, "local-fs.target", '/bin/sh -c "echo c > /proc/sysrq-trigger"')
     stories.upgrade(node)

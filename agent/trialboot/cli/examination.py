@@ -181,12 +181,12 @@ def _board(host: Host) -> SeenBoard | Unknown:
     asked = store.load(host, store.ASKED, Asked)
     if isinstance(membership, Unknown):
         return membership
-    leave = asked.leave if isinstance(asked, Asked) else None
+    permission = asked.permission if isinstance(asked, Asked) else None
     membership = membership or Membership()
     return SeenBoard(
         seen=membership.seen,
         has_policies=membership.has_policies,
-        trouble=leave.why if leave and leave.answer is Answer.AWAY else "",
+        trouble=permission.why if permission and permission.answer is Answer.AWAY else "",
     )
 
 

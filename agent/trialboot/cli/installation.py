@@ -41,7 +41,7 @@ _IMPORTS: Final = (
 _BUS: Final = ("org.freedesktop.DBus", "/org/freedesktop/DBus", "org.freedesktop.DBus")
 _UPDATE_GRUB: Final = "/usr/sbin/update-grub"
 _STOP_SECONDS: Final = 300.0
-_RELEASE_SECONDS: Final = 600.0
+_GIVE_BACK_SECONDS: Final = 600.0
 
 
 def this_environment() -> Environment:
@@ -142,7 +142,7 @@ def uninstall(host: Host, environment: Environment | None = None) -> int:
     if not host.exists(localfiles.LIST):
         log("nothing on this host was written by «trialboot install»")
         return 0
-    _release(host, environment or this_environment())
+    _give_back(host, environment or this_environment())
     for setting in dropins.DoctorSetting:
         if dropins.is_set(host, setting):
             try:
@@ -159,14 +159,14 @@ def uninstall(host: Host, environment: Environment | None = None) -> int:
     return 0
 
 
-def _release(host: Host, environment: Environment) -> None:
+def _give_back(host: Host, environment: Environment) -> None:
     """Stop the daemon and give the boot loader back; if that fails, start the daemon again."""
     is_running = systemd.is_systemd_here(host)
     if is_running:
         host.run(("systemctl", "stop", "trialboot*"), timeout=_STOP_SECONDS)
-    release = (environment.python, "-I", "-B", "-m", "trialboot.workers.release")
+    worker = (environment.python, "-I", "-B", "-m", "trialboot.workers.uninstall")
     try:
-        host.run(release, timeout=_RELEASE_SECONDS)
+        host.run(worker, timeout=_GIVE_BACK_SECONDS)
     except HostError as error:
         if is_running:
             systemd.start_ours(host, "start", *_STARTED)

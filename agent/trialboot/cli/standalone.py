@@ -16,7 +16,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Outcome
-from trialboot.host import mending
+from trialboot.host import record_repair
 from trialboot.host.door import Host
 from trialboot.nextboot.outlook import read_outlook_now
 from trialboot.readers.ebpf_objects import read_objects
@@ -72,7 +72,7 @@ def _forget(host: Host) -> int:
     aside = store.set_aside(host, store.CONTRACTS)
     # An empty record says that this was meant: a missing one would be written anew from its copy.
     store.save(host, store.CONTRACTS, ())
-    mending.forget(host, store.CONTRACTS)
+    record_repair.forget(host, store.CONTRACTS)
     proof.forget(host)
     log(f"set aside as {aside}; the next sound verdict outside a trial learns anew")
     return 0

@@ -10,7 +10,7 @@ from trialboot.core.trial.may_reboot import against_reboot
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Trial
 from trialboot.host.door import Host
-from trialboot.nextboot.fleetmemory import read_why_no_leave
+from trialboot.nextboot.fleetmemory import read_why_no_permission
 from trialboot.nextboot.outlook import read_outlook_now
 from trialboot.report import state as report
 from trialboot.writers import store
@@ -22,12 +22,12 @@ def read_state_now(host: Host) -> dict[str, Any]:
     outlook = read_outlook_now(host, trial)
     config = read_config(host)
     # A FleetLock server answers only to the reboot itself.
-    no_leave = "" if config.fleet.lock else read_why_no_leave(host, trial)
-    return state_of_now(host, str(config.mode), trial, outlook, no_leave)
+    no_permission = "" if config.fleet.lock else read_why_no_permission(host, trial)
+    return state_of_now(host, str(config.mode), trial, outlook, no_permission)
 
 
 def state_of_now(
-    host: Host, mode: str, trial: Trial, outlook: Outlook | None, no_leave: str = ""
+    host: Host, mode: str, trial: Trial, outlook: Outlook | None, no_permission: str = ""
 ) -> dict[str, Any]:
     """Return the state with this outlook, as if no package manager ran."""
     return report.state_of(
@@ -42,8 +42,8 @@ def state_of_now(
                 package_run="",
                 unfinished=False,
                 stale=False,
-                no_leave=no_leave,
+                no_permission=no_permission,
             ),
-            no_leave=no_leave,
+            no_permission=no_permission,
         )
     )

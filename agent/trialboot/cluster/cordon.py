@@ -1,13 +1,13 @@
 """Decides what is written to a Node so that it is cordoned, or cordoned no more.
 
-The cordon and our receipt are one write. We only undo our own cordon: those of others stay.
+The cordon and our ownership annotation are one write. The cordons of others are never undone.
 
 kured and the system upgrade controller take off any cordon once after a reboot, without knowing
 why it was set. So it is set again. Who takes it off more often in one boot means it, and it stays
-off as long as this cordon is desired (`core.trial.node.following`). The receipt counts that.
+off as long as this cordon is desired (`core.trial.node.following`). The annotation counts that.
 
 Who cordons a node that has our cordon changes nothing: kubectl sends no request. Without our
-receipt the cordon is theirs. So who wants to keep it deletes that, and after a drain we do.
+annotation the cordon is theirs. So who wants to keep it deletes that, and after a drain we do.
 """
 
 import json
@@ -17,7 +17,7 @@ from typing import Any, Final
 from trialboot.cluster.api import MANAGER, Body
 from trialboot.core.trial.node import DesiredState, began
 
-RECEIPT: Final = "trialboot.io/cordoned"
+OWNERSHIP: Final = "trialboot.io/cordoned"
 REPAIRS: Final = 2
 """How often a cordon that others take off is set again in one boot."""
 
@@ -25,7 +25,7 @@ REPAIRS: Final = 2
 def decide_cordon(
     node: Body, desired: DesiredState, boot: str, *, drained: bool = False
 ) -> Body | None:
-    """Return the merge patch for cordon and receipt, or None if they need no change.
+    """Return the merge patch for cordon and annotation, or None if they need no change.
 
     `boot` is the boot that runs. `drained`: somebody has emptied the node under our cordon.
     """
@@ -33,7 +33,7 @@ def decide_cordon(
         return _patch(node, None)
     if desired.cordoned:
         return _decide_to_cordon(node, desired, boot)
-    if RECEIPT not in _annotations(node):
+    if OWNERSHIP not in _annotations(node):
         return None
     if is_ours(node):
         return _patch(node, None, {"unschedulable": None})
@@ -41,19 +41,19 @@ def decide_cordon(
 
 
 def _decide_to_cordon(node: Body, desired: DesiredState, boot: str) -> Body | None:
-    receipt = _receipt(node)
-    is_same = receipt.get("at") == began(desired)
-    removals = _removals(receipt, boot) if is_same else 0
+    ownership = _ownership(node)
+    is_same = ownership.get("at") == began(desired)
+    removals = _removals(ownership, boot) if is_same else 0
     if is_cordoned(node):
-        if not is_ours(node) or (is_same and receipt.get("reason") == desired.reason):
+        if not is_ours(node) or (is_same and ownership.get("reason") == desired.reason):
             return None
-        return _patch(node, _new_receipt(desired, boot, removals))
+        return _patch(node, _new_ownership(desired, boot, removals))
     if removals > REPAIRS:
         return None
     if is_same:
         removals += 1
     spec = {"unschedulable": True} if removals <= REPAIRS else None
-    return _patch(node, _new_receipt(desired, boot, removals), spec)
+    return _patch(node, _new_ownership(desired, boot, removals), spec)
 
 
 def is_cordoned(node: Body) -> bool:
@@ -62,8 +62,8 @@ def is_cordoned(node: Body) -> bool:
 
 
 def is_ours(node: Body) -> bool:
-    """Return whether the cordon has our receipt, and nobody else has set it since."""
-    return is_cordoned(node) and RECEIPT in _annotations(node) and _managers(node) <= {MANAGER}
+    """Return whether the cordon has our annotation, and nobody else has set it since."""
+    return is_cordoned(node) and OWNERSHIP in _annotations(node) and _managers(node) <= {MANAGER}
 
 
 def whose(node: Body) -> str:
@@ -71,7 +71,7 @@ def whose(node: Body) -> str:
     if not is_cordoned(node) or is_ours(node):
         return ""
     others = " and ".join(sorted(_managers(node) - {MANAGER}))
-    return f"by {others}" if others else f"for who drained it or took {RECEIPT} off"
+    return f"by {others}" if others else f"for who drained it or took {OWNERSHIP} off"
 
 
 def _managers(node: Body) -> set[str]:
@@ -83,38 +83,38 @@ def _managers(node: Body) -> set[str]:
     }
 
 
-def _patch(node: Body, receipt: str | None, spec: Body | None = None) -> Body:
+def _patch(node: Body, ownership: str | None, spec: Body | None = None) -> Body:
     body: Body = {
         "metadata": {
             "resourceVersion": node["metadata"]["resourceVersion"],
-            "annotations": {RECEIPT: receipt},
+            "annotations": {OWNERSHIP: ownership},
         }
     }
     return body if spec is None else {**body, "spec": spec}
 
 
-def _new_receipt(desired: DesiredState, boot: str, removals: int) -> str:
-    receipt: Body = {"by": MANAGER, "boot": boot, "at": began(desired), "reason": desired.reason}
+def _new_ownership(desired: DesiredState, boot: str, removals: int) -> str:
+    ownership: Body = {"by": MANAGER, "boot": boot, "at": began(desired), "reason": desired.reason}
     if removals:
-        receipt["again"] = removals
-    return json.dumps(receipt, separators=(",", ":"))
+        ownership["again"] = removals
+    return json.dumps(ownership, separators=(",", ":"))
 
 
-def _receipt(node: Body) -> Body:
-    """Return our receipt; an empty one if the annotation is missing or not written by us."""
+def _ownership(node: Body) -> Body:
+    """Return what our annotation says; nothing if it is missing or not written by us."""
     try:
-        receipt = json.loads(_annotations(node).get(RECEIPT, "{}"))
+        ownership = json.loads(_annotations(node).get(OWNERSHIP, "{}"))
     except (TypeError, ValueError, RecursionError):
         return {}
-    return receipt if isinstance(receipt, dict) else {}
+    return ownership if isinstance(ownership, dict) else {}
 
 
-def _removals(receipt: Body, boot: str) -> int:
+def _removals(ownership: Body, boot: str) -> int:
     """Return how often others have taken the cordon off in this boot, or that it stays off."""
-    removals = receipt.get("again", 0)
+    removals = ownership.get("again", 0)
     if not isinstance(removals, int):
         return REPAIRS
-    return removals if receipt.get("boot") == boot or removals > REPAIRS else 0
+    return removals if ownership.get("boot") == boot or removals > REPAIRS else 0
 
 
 def _annotations(node: Body) -> Mapping[str, Any]:

@@ -10,13 +10,13 @@ from typing import Final
 
 from trialboot.core.errors import ClusterAwayError, HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.fleet.board import Leave
+from trialboot.core.fleet.board import Permission
 from trialboot.core.fleet.fleetlock import (
     HEADERS,
     LockServer,
     node_id,
-    parse_leave,
     parse_lock_server,
+    parse_permission,
     request_body,
     why_kept,
 )
@@ -37,12 +37,12 @@ def read_node_id(host: Host) -> str | Unknown:
         return Unknown(str(error))
 
 
-def before_reboot(url: str, group: str, node: str) -> Leave:
+def before_reboot(url: str, group: str, node: str) -> Permission:
     """Ask for a slot. `url` is `fleet.lock` of the configuration, `node` from `read_node_id`."""
     try:
-        return parse_leave(*_post(url, "/v1/pre-reboot", group, node))
+        return parse_permission(*_post(url, "/v1/pre-reboot", group, node))
     except (OSError, http.client.HTTPException) as error:
-        return Leave(answer=Answer.AWAY, why=_tell(url, error))
+        return Permission(answer=Answer.AWAY, why=_tell(url, error))
 
 
 def steady_state(url: str, group: str, node: str) -> None:

@@ -25,7 +25,7 @@ from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
 from trialboot.core.plaintext import one_line
 from trialboot.core.trial.node import DesiredState, Notice
 
-RECEIPT: Final = cordon.RECEIPT
+OWNERSHIP: Final = cordon.OWNERSHIP
 CONDITION: Final = "BootProven"
 REPORTER: Final = "trialboot.io"
 
@@ -207,7 +207,7 @@ def _user_name(api: Api) -> str:
 def _write_cordon(
     api: Api, name: str, desired: DesiredState, boot: str, is_drained: Callable[[], bool]
 ) -> Body:
-    """Write cordon and receipt; return the Node.
+    """Write cordon and annotation; return the Node.
 
     If somebody else changes the Node meanwhile, or if the connection breaks once, this reads the
     Node again and decides again.

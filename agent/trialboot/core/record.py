@@ -1,12 +1,16 @@
 """Converts frozen dataclasses to plain JSON values and back: the format of all our files on disk.
 
 A dataclass becomes an object with its fields, and with its name as `"is": "ClassName"`. A class
-that was renamed after a release keeps its old name on disk, as `STORED_AS: ClassVar[str]`. Reading
-is strict: an unknown key, a missing key without a default and a wrong type raise `ValueError` with
-the path of the value. A class with `SKIPS_UNKNOWN: ClassVar[bool]` ignores unknown keys: after a
-downgrade, what a newer release has added to it is not missed. A class with `LEFT_OUT:
-ClassVar[frozenset[str]]` is written without these fields while they are empty, so that a release
-which does not know them can read it.
+that was renamed after a release keeps its old name on disk. Reading is strict: an unknown key, a
+missing key without a default and a wrong type raise `ValueError` with the path of the value.
+
+A class can have these class variables:
+
+- `STORED_AS`: its name on disk.
+- `STORED_KEYS`: the key on disk of each field that was renamed.
+- `SKIPS_UNKNOWN`: unknown keys are ignored, such as those of a newer release after a downgrade.
+- `LEFT_OUT`: keys that are not written while they are empty, so that a release which does not
+  know them can read the record.
 """
 
 import json
@@ -50,7 +54,7 @@ def shallow(value: Any) -> Any:
     if isinstance(value, frozenset):
         return list(value)
     kind: Any = type(value)
-    inner = {name: getattr(value, name) for name in _names_of(kind)}
+    inner = {key: getattr(value, name) for key, name in stored_keys(kind).items()}
     for name in getattr(kind, "LEFT_OUT", ()):
         if not inner[name]:
             del inner[name]
@@ -58,8 +62,10 @@ def shallow(value: Any) -> Any:
 
 
 @cache
-def _names_of(kind: Any) -> tuple[str, ...]:
-    return tuple(field.name for field in fields(kind))
+def stored_keys(kind: Any) -> Mapping[str, str]:
+    """Return the name of each field by its key on disk."""
+    renamed = getattr(kind, "STORED_KEYS", {})
+    return {renamed.get(field.name, field.name): field.name for field in fields(kind)}
 
 
 def stored_name(kind: type) -> str:
@@ -187,7 +193,8 @@ def _index(whole: list[Any], rest: Any) -> str:
 
 
 def _dataclass_reader(kind: Any) -> _Reader:
-    name, skips_unknown = stored_name(kind), getattr(kind, "SKIPS_UNKNOWN", False)
+    name, names = stored_name(kind), stored_keys(kind)
+    skips_unknown = getattr(kind, "SKIPS_UNKNOWN", False)
 
     def read(value: Any) -> Any:
         if not isinstance(value, Mapping):
@@ -198,27 +205,27 @@ def _dataclass_reader(kind: Any) -> _Reader:
         unknown = [key for key in value if key not in readers and key != _IS]
         if unknown and not skips_unknown:
             raise _MisfitError(f"unknown key: {', '.join(sorted(unknown))}")
-        missing = [field for field in required if field not in value]
+        missing = [key for key in required if key not in value]
         if missing:
             raise _MisfitError(f"missing key: {', '.join(missing)}")
-        return kind(**{name: _field(name, readers, value) for name in readers if name in value})
+        return kind(**{names[key]: _field(key, readers, value) for key in readers if key in value})
 
     return read
 
 
 @cache
 def _fields_of(kind: Any) -> tuple[Mapping[str, _Reader], Sequence[str]]:
-    """Return a reader for each field of a class, and which fields have no default."""
-    hints = get_type_hints(kind)
-    required = [f.name for f in fields(kind) if f.default is f.default_factory is MISSING]
-    return {f.name: _reader_of(hints[f.name]) for f in fields(kind)}, required
+    """Return a reader for each key of a class, and which keys have no default."""
+    hints, by_key = get_type_hints(kind), dict(zip(stored_keys(kind), fields(kind), strict=True))
+    required = [key for key, f in by_key.items() if f.default is f.default_factory is MISSING]
+    return {key: _reader_of(hints[f.name]) for key, f in by_key.items()}, required
 
 
-def _field(name: str, readers: Mapping[str, _Reader], value: Mapping[str, Any]) -> Any:
+def _field(key: str, readers: Mapping[str, _Reader], value: Mapping[str, Any]) -> Any:
     try:
-        return readers[name](value[name])
+        return readers[key](value[key])
     except _MisfitError as error:
-        raise error.below(f".{name}") from error
+        raise error.below(f".{key}") from error
 
 
 def _expected(what: str, found: object) -> _MisfitError:

@@ -9,7 +9,7 @@ from typing import Final
 from trialboot.config import Config
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.facts import BootId
-from trialboot.core.fleet.armed import armed, why_no_leave
+from trialboot.core.fleet.armed import armed, why_no_permission
 from trialboot.core.fleet.board import Asked
 from trialboot.core.fleet.looktimes import RARELY, SOON, Remembered, until_look, until_slot_is_back
 from trialboot.core.trial.outlook import Outlook
@@ -130,9 +130,9 @@ class FleetLooks:
         return read_answer(self._host) if self.is_member else None
 
     @property
-    def why_no_leave(self) -> str:
+    def why_no_permission(self) -> str:
         """Why a reboot would not try the armed candidate; empty if it would, or none is armed."""
-        return why_no_leave(self._present()[0].trial, self.asked, seen=self.is_member)
+        return why_no_permission(self._present()[0].trial, self.asked, seen=self.is_member)
 
     @property
     def is_member(self) -> bool:

@@ -16,7 +16,7 @@ from trialboot.core.packages.transaction import ClockReading, Journal, Transacti
 from trialboot.core.packages.transactions import add_notes, leaders_to_check, reconcile
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.outlook import Outlook
-from trialboot.host import mending
+from trialboot.host import record_repair
 from trialboot.host.door import Host
 from trialboot.readers import spool
 from trialboot.writers import store
@@ -50,7 +50,7 @@ class PackageRuns:
         except StoreError as error:  # a read-only disk must not end the daemon
             done = str(error)
         text = f"{why}; {done}, a new journal begins"
-        mending.tell(self._host, JOURNAL, text, is_mended=True)
+        record_repair.tell(self._host, JOURNAL, text, is_repaired=True)
         return ()
 
     @property

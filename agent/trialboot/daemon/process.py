@@ -32,7 +32,7 @@ from trialboot.daemon.snapshots import SNAPSHOT, Snapshots
 from trialboot.daemon.state import StatePublisher
 from trialboot.daemon.trial import TRY_AGAIN, TrialRunner
 from trialboot.host.door import Host
-from trialboot.host.mending import losses
+from trialboot.host.record_repair import losses
 from trialboot.report.state import View
 from trialboot.writers import store
 
@@ -288,7 +288,7 @@ class Daemon:
         decision, trial = runner.decision, runner.decision.trial
         desired, delivered = store.load_desired(self._host), store.load_delivered(self._host)
         boot_duration = store.load(self._host, store.BOOT_DURATION, float)
-        no_leave = self._fleet.why_no_leave
+        no_permission = self._fleet.why_no_permission
         # After «disarm» the loader is still ours, until the next snapshot.
         unfinished = bool(decision.todo) or (runner.mode is Mode.OBSERVE and trial.pinned)
         return View(
@@ -300,7 +300,7 @@ class Daemon:
             outlook=runner.outlook,
             outdated=why_outdated(snapshots.runs.manager, stale=snapshots.stale),
             verifying=self._judging.is_running,
-            wished_cordon=isinstance(desired, DesiredState) and desired.cordoned,
+            desires_cordon=isinstance(desired, DesiredState) and desired.cordoned,
             delivered=delivered if isinstance(delivered, store.Delivered) else None,
             node_seen_at=runner.node.seen_at,
             waiting=runner.node.is_behind,
@@ -312,13 +312,13 @@ class Daemon:
                 package_run=snapshots.runs.manager,
                 unfinished=unfinished,
                 stale=snapshots.stale,
-                no_leave=no_leave,
+                no_permission=no_permission,
                 armed=runner.mode is Mode.ARMED,
             ),
             transactions=snapshots.runs.journal,
             asked=self._fleet.asked,
             is_member=self._fleet.is_member,
-            no_leave=no_leave,
+            no_permission=no_permission,
             unfinished=unfinished,
             being_kept=any(
                 isinstance(action, Keep | Repair) and action.boot_set == trial.known_good

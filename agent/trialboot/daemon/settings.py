@@ -20,7 +20,7 @@ class CurrentConfig:
 
         A mistake keeps no daemon from observing, from giving the host its loader back, nor from
         judging a trial: with what is right in the files a bad one still goes back. And a file that
-        the disk does not give is no mistake, which somebody will mend.
+        the disk does not give is no mistake, which somebody will repair.
         """
         self._host = host
         self._publisher = publisher

@@ -55,9 +55,9 @@ TRY_AGAIN: Final = 300.0
 UNKNOWN_AT_MOST: Final = 86400.0
 """Seconds for which a host is kept on the known-good while its own next boot is not known."""
 DELAYED: Final = 60.0
-"""The same for a reboot that waits for somebody's work."""
+"""Seconds after which a reboot that waits for somebody's work is tried again."""
 GIVE_BACK_AGAIN: Final = 3600.0
-"""The same for a boot loader that could not be given back; each snapshot tries it, too."""
+"""Seconds after which a boot loader is given back again, if that failed; snapshots try it too."""
 _PIN: Final = "trialboot-pin.service"
 _PIN_LIMIT: Final = 900.0
 _ERRORS: Final = {kind.__name__: kind for kind in (VaultError, NotGivenBackError)}

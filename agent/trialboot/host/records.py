@@ -39,7 +39,7 @@ def save(
     except OSError as error:
         raise StoreError(
             f"{path} cannot be written: {error.strerror}; nothing was decided or done: "
-            "make room or mend the file system"
+            "make room or repair the file system"
         ) from error
     if path in COPIED:
         write_copy(host, path, content)

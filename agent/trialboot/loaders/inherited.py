@@ -68,7 +68,7 @@ def _in_settings(host: Host) -> Iterator[str]:
         if word := "" if isinstance(text, Unknown) else copied_word(text):
             yield (
                 f"{path} has «{word}», which is for the known-good's own entry: delete such words "
-                "there, for each new kernel gets them"
+                "there, because each new kernel gets them"
             )
 
 

@@ -61,7 +61,7 @@ _ADDITIONS: Final = "loader/addons"
 ESP_OR_BOOT: Final = ("/efi", "/boot/efi", "/boot")
 """Mount points of the ESP and the boot partition; first the ESP, which has the settings."""
 _BOOT_OR_ESP: Final = ("/boot", "/efi", "/boot/efi")
-"""The same with the boot partition first, in the order of systemd's tools (bootctl(1))."""
+"""Their mount points with the boot partition first, as in systemd's tools (bootctl(1))."""
 _READ: Final = frozenset({"vfat", "autofs"})
 """File systems of partitions that the firmware reads; autofs mounts one when it is looked into."""
 _VARIABLES: Final = (

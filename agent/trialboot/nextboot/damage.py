@@ -97,7 +97,7 @@ def _other_file(context: NextBootContext, path: str, identity: str) -> str:
 def _initrd_damage(context: NextBootContext, good: BootSet) -> Iterator[str]:
     """Yield which kept initrds the next run of dracut would damage, or the kernel does not find.
 
-    The first are mended before it runs. The second one has the kept firmware and modules.
+    The first are repaired before it runs. The second one has the kept firmware and modules.
     """
     shared = try_read(lambda: ownfiles.shared_initrds(context.host, good.fingerprint))
     for path in () if isinstance(shared, Unknown) else shared:

@@ -5,7 +5,7 @@ from typing import Final
 from trialboot.core.candidate import Candidate
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.fleet.armed import candidate_of, why_no_leave
+from trialboot.core.fleet.armed import candidate_of, why_no_permission
 from trialboot.core.fleet.board import Asked
 from trialboot.core.fleet.look import Looked
 from trialboot.core.fleet.looktimes import Remembered, share_of
@@ -50,12 +50,12 @@ def read_candidate_of(host: Host, armed: Choice) -> Candidate | Unknown:
     return candidate or Unknown("what it changes was not read since it was armed")
 
 
-def read_why_no_leave(host: Host, trial: Trial) -> str:
+def read_why_no_permission(host: Host, trial: Trial) -> str:
     """Return why a reboot would not try the armed candidate; empty if it would, or none is armed.
 
     A FleetLock server gives its answer only to the reboot itself.
     """
-    return why_no_leave(trial, read_answer(host), seen=store.load_membership(host).seen)
+    return why_no_permission(trial, read_answer(host), seen=store.load_membership(host).seen)
 
 
 def _identity(host: Host) -> str:

@@ -11,7 +11,7 @@ from trialboot.writers import store
 
 
 def asks_others(host: Host) -> bool:
-    """Return whether a reboot needs leave here: the fleet's board was seen, or a lock is set."""
+    """Return whether a reboot needs permission here: a board was seen, or a lock is set."""
     is_member = store.load_membership(host).seen
     try:
         config = read_config(host)
@@ -21,7 +21,7 @@ def asks_others(host: Host) -> bool:
 
 
 def is_waiting(host: Host, trial: Trial) -> bool:
-    """Return whether the armed candidate waits for a reboot with leave."""
+    """Return whether the armed candidate waits for a reboot with permission."""
     if trial.phase is not Phase.ARMED:
         return False
     waiting = store.load(host, store.WAITING, Waiting)

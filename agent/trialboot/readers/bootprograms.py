@@ -37,8 +37,8 @@ _LARGEST: Final = 16 << 10
 def read_esp_programs(host: Host, cache: Cache) -> BootPrograms | Unknown:
     """Return shim and GRUB as the firmware has started them, and whether it verifies them.
 
-    There are none where no ESP is mounted, for nobody writes to it then; nor where something else
-    than GRUB was started.
+    There are none where no ESP is mounted, because nobody writes to it then; nor where something
+    other than GRUB was started.
     """
     try:
         is_verified = _is_verified(host)

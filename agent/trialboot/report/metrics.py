@@ -24,7 +24,7 @@ CHECKS: Final = tuple(
 )
 """All but those that never fail, and end with the first contract."""
 MOST_CONDEMNED: Final = 8
-"""How many releases of condemned boot sets are exported. A node remembers all of them."""
+"""How many releases of failed boot sets are exported. A node remembers all of them."""
 _ANSWERS: Final = {str(CheckAnswer.PASS): 1.0, str(CheckAnswer.FAIL): 0.0}
 
 
@@ -81,7 +81,7 @@ def _names(state: Mapping[str, Any]) -> Iterator[Any]:
     }
     text = "What runs and what it would go back to"
     yield _gauge_by(labels, "trialboot_info", text, {tuple(labels.values()): 1})
-    # Of condemned ones the newest, so that the number of series is limited.
+    # Of failed ones the newest, so that the number of series is limited.
     condemned = dict.fromkeys(item["release"] for item in reversed(state["condemned"]))
     releases = {
         "candidate": [state["candidate"]["release"]] if state["candidate"] else [],

@@ -21,7 +21,7 @@ UNPINNED: Final = "A pre-check failed, and nothing holds it back here"
 
 
 def condemned_lines(state: Mapping[str, Any]) -> Iterator[str]:
-    """Yield why each condemned boot set has failed, unless the verdict below says the same."""
+    """Yield why each failed boot set has failed, unless the verdict below says the same."""
     reasons = (state["verdict"] or {}).get("reasons", ())
     for failed in state["condemned"]:
         why = failed["why"].removeprefix(f"{failed['release']} ")

@@ -151,8 +151,8 @@ def _cluster_lines(cluster: Mapping[str, Any]) -> list[str]:
     if cluster["waiting"]:
         if not cluster["cordon_wished"] and not cluster["cordoned"]:
             return ["cluster: the API server does not have the state of this boot yet"]
-        wish = "cordon" if cluster["cordon_wished"] else "uncordon"
-        return [f"cluster: is to {wish} this node; the API server has not accepted it yet"]
+        verb = "cordon" if cluster["cordon_wished"] else "uncordon"
+        return [f"cluster: is to {verb} this node; the API server has not accepted it yet"]
     if cluster["cordoned"] is None:
         return []
     seen_at = cluster.get("seen_at")  # not in older states, and not before the first look

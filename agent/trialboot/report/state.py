@@ -12,7 +12,7 @@ from trialboot import __version__
 from trialboot.core.bootset import BootSet
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.fleet.board import Asked, Leave
+from trialboot.core.fleet.board import Asked, Permission
 from trialboot.core.nextboot.change import Change
 from trialboot.core.packages.brought import brought_by
 from trialboot.core.packages.transaction import Transaction, changed_count, describe
@@ -32,7 +32,7 @@ MOST_TRANSACTIONS: Final = 10
 MOST_ENTRIES: Final = 20
 """Entries in the state file, the worst first. A fleet may have thousands."""
 _WORST_FIRST: Final = (Said.WORSE, Said.REFUSED, Said.TRYING, Said.NEXT, Said.SOUND)
-_NOT_ASKED: Final = Asked(at=NEVER, leave=Leave(answer=Answer.OFF, why=""))
+_NOT_ASKED: Final = Asked(at=NEVER, permission=Permission(answer=Answer.OFF, why=""))
 
 _PHASES: Final[Mapping[Phase, str]] = {
     Phase.STEADY: "no trial runs",
@@ -60,12 +60,12 @@ class View:
     """Seconds from power-on to the first verdict on this boot."""
     away: float | None = None
     """Seconds for which the trial that ended in this boot kept the node out of service."""
-    wished_cordon: bool = False
+    desires_cordon: bool = False
     delivered: Delivered | None = None
     node_seen_at: Timestamp = NEVER
     """When the Node object was seen last; empty if the daemon has not looked yet."""
     waiting: bool = False
-    """The API server has not accepted the wish yet."""
+    """The API server has not accepted the desired state yet."""
     trouble: tuple[str, ...] = ()
     counters: Mapping[str, int] = field(default_factory=dict)
     against_reboot: tuple[str, ...] = ()
@@ -79,7 +79,7 @@ class View:
     """The fleet's last answer in this boot; None if there is none."""
     is_member: bool = False
     """This node asks the fleet's board before it tries a change."""
-    no_leave: str = ""
+    no_permission: str = ""
     """Why the fleet lets an armed candidate wait; empty if a reboot tries it, or none is armed."""
 
 
@@ -123,7 +123,7 @@ def state_of(view: View) -> dict[str, Any]:
         "transactions": [_transaction(item) for item in view.transactions[-MOST_TRANSACTIONS:]],
         "story": [without_names(moment) for moment in trial.story],
         "cluster": {
-            "cordon_wished": view.wished_cordon,
+            "cordon_wished": view.desires_cordon,
             "cordoned": view.delivered.cordoned if view.delivered else None,
             "foreign_cordon": view.delivered.foreign if view.delivered else None,
             "whose_cordon": view.delivered.whose if view.delivered else "",
@@ -142,7 +142,7 @@ def _meaning(view: View) -> str:
     if trial.phase is Phase.ARMED:
         if view.unfinished:
             return "a trial is being armed; the boot loader is not set yet"
-        if why_held_back(trial, view.outlook, no_leave=view.no_leave):
+        if why_held_back(trial, view.outlook, no_permission=view.no_permission):
             return "a change waits until the fleet lets this node try it"
     return _PHASES[trial.phase]
 
@@ -229,7 +229,7 @@ def _verdict(verdict: Verdict | None) -> dict[str, Any] | None:
 
 
 def _next(view: View) -> dict[str, Any] | None:
-    trial, outlook, no_leave = view.trial, view.outlook, view.no_leave
+    trial, outlook, no_permission = view.trial, view.outlook, view.no_permission
     if outlook is None:
         return None
     # One file that cannot be read may leave several parts unknown: each reason is told once.
@@ -240,8 +240,8 @@ def _next(view: View) -> dict[str, Any] | None:
         "sentence": outlook.sentence,
         "loads": None if isinstance(outlook.next_entry, Unknown) else outlook.next_entry,
         "once": outlook.once_pending,
-        "held_back": why_held_back(trial, outlook, no_leave=no_leave),
-        "boots_another": boots_another(trial, outlook, no_leave=no_leave),
+        "held_back": why_held_back(trial, outlook, no_permission=no_permission),
+        "boots_another": boots_another(trial, outlook, no_permission=no_permission),
         "wanted": _choice(outlook.wanted) if isinstance(outlook.wanted, Choice) else None,
         "unknown": list(dict.fromkeys(part.why for part in parts if isinstance(part, Unknown))),
         "changes": (
@@ -284,8 +284,8 @@ def fleet_of(asked: Asked | None, *, is_member: bool = False) -> dict[str, Any] 
     candidate = asked.candidate
     return {
         "at": asked.at if is_answered else None,
-        "answer": str(asked.leave.answer) if is_answered else None,
-        "why": asked.leave.why,
+        "answer": str(asked.permission.answer) if is_answered else None,
+        "why": asked.permission.why,
         "fingerprint": asked.fingerprint,
         "changes": list(candidate.parts) if candidate else [],
         "like": candidate.like if candidate else "",

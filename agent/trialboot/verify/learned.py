@@ -1,4 +1,4 @@
-"""Keeps what this node's network promises: reads it, mends it, and learns it from sound boots."""
+"""Keeps this node's contract: reads it, repairs it, and learns it from sound boots."""
 
 from contextlib import suppress
 from typing import Final
@@ -11,7 +11,7 @@ from trialboot.core.verify.facts import Cni, Observation
 from trialboot.core.verify.learning import has_pod_network, is_replaced, unlearned_of
 from trialboot.core.verify.proof import Proof
 from trialboot.core.words import Outcome
-from trialboot.host import mending
+from trialboot.host import record_repair
 from trialboot.host.door import Host
 from trialboot.host.output import complain
 from trialboot.readers import kernel
@@ -21,7 +21,7 @@ from trialboot.writers import store
 
 LOST: Final = (
     "what this node's network promises is lost, and there is no copy ({why}): no boot is found "
-    "sound and nothing is learned, for a broken network would look whole. End a trial with "
+    "sound and nothing is learned, because a broken network would look whole. End a trial with "
     "«trialboot bless REASON» or «trialboot roll-back REASON»; then, while the network is as it "
     "should be, «trialboot contract --forget»: the next sound verdict learns anew"
 )
@@ -47,20 +47,20 @@ def is_of_another_cni(
     return isinstance(contract, Contract) and not amendments.pin and is_replaced(contract, cni)
 
 
-def mend_learned(host: Host) -> None:
+def repair_learned(host: Host) -> None:
     """Write damaged records anew from their copies. Only the verify worker writes these."""
     with suppress(StoreError):  # on a full disk the copies are read all the same
         for text in (
-            mending.mend(host, store.CONTRACTS, tuple[Contract, ...], from_older=True),
-            mending.mend(host, store.REACHED, tuple[str, ...]),
+            record_repair.repair(host, store.CONTRACTS, tuple[Contract, ...], from_older=True),
+            record_repair.repair(host, store.REACHED, tuple[str, ...]),
         ):
             if text:
                 complain(text)
     found = contracts(host)
     if isinstance(found, Unknown):
-        mending.tell(host, store.CONTRACTS, LOST.format(why=found.why))
+        record_repair.tell(host, store.CONTRACTS, LOST.format(why=found.why))
     else:
-        mending.forget(host, store.CONTRACTS)
+        record_repair.forget(host, store.CONTRACTS)
 
 
 def learn_from(host: Host, judgement: Judgement, seen: Observation) -> Contract | Unknown:

@@ -74,6 +74,6 @@ def _with_untried(check: Check, proof: Proof | Unknown | None, asked: Prove) -> 
         off = "«prove.enabled» is off" if asked.pings else "all of «prove» is off"
         return replace(check, idle=f"no packet is sent as a proof: {off}")
     if isinstance(proof, Proof) and asked.enabled and not proof.pods:
-        why = "the active proof, for there is no pod here to connect from"
+        why = "the active proof, because there is no pod here to connect from"
         return replace(check, untried=(f"{NOT_TRIED}{why}",))
     return check  # it says the rest itself

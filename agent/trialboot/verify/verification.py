@@ -115,13 +115,13 @@ def verify(
 
 
 def _refused_programs(host: Host, verdict: Verdict) -> str:
-    """Return which set of the CNI's programs this kernel refuses; empty without a proof."""
-    is_proof = any(
-        check.name == CheckName.LOAD and check.answer is CheckAnswer.FAIL and check.proof
+    """Return which set of the CNI's programs this kernel refuses; empty if not conclusive."""
+    is_conclusive = any(
+        check.name == CheckName.LOAD and check.answer is CheckAnswer.FAIL and check.conclusive
         for check in verdict.checks
     )
     manifest = store.load(host, loadtest.MANIFEST, Manifest)
-    return manifest.seen if is_proof and isinstance(manifest, Manifest) else ""
+    return manifest.seen if is_conclusive and isinstance(manifest, Manifest) else ""
 
 
 def _api_server(host: Host, baseline: Baseline) -> ApiServer | Unknown | None:

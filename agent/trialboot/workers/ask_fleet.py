@@ -18,13 +18,13 @@ from trialboot.config import Config, is_armed, read_config
 from trialboot.core.errors import ClusterError, HostError, StoreError, TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.core.fleet.armed import armed_candidate, armed_since
-from trialboot.core.fleet.board import Asked, Board, Claim, Entry, Leave, Waiting
+from trialboot.core.fleet.board import Asked, Board, Claim, Entry, Permission, Waiting
 from trialboot.core.fleet.decision import overruled, said_of
 from trialboot.core.fleet.look import find
 from trialboot.core.fleet.own_entry import ThisNode, trying
 from trialboot.core.trial.aroundreboot import before_trial
 from trialboot.core.trial.node import DesiredState, following
-from trialboot.core.trial.values import Choice, Decision, Trial, needs_no_leave
+from trialboot.core.trial.values import Choice, Decision, Trial, needs_no_permission
 from trialboot.core.words import Answer
 from trialboot.host.door import Host
 from trialboot.host.output import complain
@@ -37,15 +37,15 @@ from trialboot.writers import store
 
 _SOCKET_SECONDS: Final = 5.0
 """For each wait on the API server; the unit ends after 45."""
-_OFF: Final = Leave(answer=Answer.OFF, why="this cluster has no board")
+_OFF: Final = Permission(answer=Answer.OFF, why="this cluster has no board")
 
 
 def work(host: Host) -> None:
-    """Ask for the armed candidate, if a reboot needs leave here, and store the answer.
+    """Ask for the armed candidate, if a reboot needs permission here, and store the answer.
 
     Then cordon the node, if this reboot tries the candidate.
     """
-    store.remove(host, store.LEAVE)
+    store.remove(host, store.PERMISSION)
     decision = store.read_decision(host)
     armed = armed_candidate(decision) if isinstance(decision, Decision) else None
     if armed is None or not isinstance(decision, Decision) or is_armed(host) is not True:
@@ -57,14 +57,14 @@ def work(host: Host) -> None:
         return  # it was booted already, or trialboot-take.service takes its one-shot back
     rebooting = startup.is_rebooting(host)
     if isinstance(rebooting, Unknown):
-        raise HostError(f"no leave is asked for: {rebooting.why}")
+        raise HostError(f"no permission is asked for: {rebooting.why}")
     if not rebooting:
         return
     if waits:
         asked = _remember(host, armed, _ask(host, decision.trial, armed))
-        store.save(host, store.LEAVE, asked)
+        store.save(host, store.PERMISSION, asked)
         service.spare(lambda: store.save(host, store.ASKED, asked, mode=0o644))
-        if not asked.leave.is_given:
+        if not asked.permission.is_given:
             return
     _cordon(host, before_trial(decision.trial, armed, host.moment()))
 
@@ -87,33 +87,33 @@ def _ask(host: Host, trial: Trial, armed: Choice) -> Asked:
     config, candidate = read_config(host), read_candidate_of(host, armed)
     asked = Asked(
         at=host.moment(),
-        leave=_OFF,
+        permission=_OFF,
         fingerprint=armed.boot_set.fingerprint,
         candidate=None if isinstance(candidate, Unknown) else candidate,
     )
     if not asks_others(host):
         return asked
     if isinstance(candidate, Unknown):
-        return replace(asked, leave=Leave(answer=Answer.WAIT, why=candidate.why))
+        return replace(asked, permission=Permission(answer=Answer.WAIT, why=candidate.why))
     if config.fleet.lock:
-        return replace(asked, leave=_answer(trial, _ask_lock(host, config)))
+        return replace(asked, permission=_answer(trial, _ask_lock(host, config)))
     claim = Claim(fingerprint=armed.boot_set.fingerprint, candidate=candidate, at=asked.at)
     try:
         return _ask_board(host, config, asked, claim, trial)
     except (ClusterError, HostError) as error:
-        away = Leave(answer=Answer.AWAY, why=str(error))
-        return replace(asked, leave=_answer(trial, away))
+        away = Permission(answer=Answer.AWAY, why=str(error))
+        return replace(asked, permission=_answer(trial, away))
 
 
-def _answer(trial: Trial, leave: Leave) -> Leave:
+def _answer(trial: Trial, permission: Permission) -> Permission:
     """Return the answer that counts here: the operator may let this node go alone."""
-    return overruled(leave) if needs_no_leave(trial) else leave
+    return overruled(permission) if needs_no_permission(trial) else permission
 
 
-def _ask_lock(host: Host, config: Config) -> Leave:
+def _ask_lock(host: Host, config: Config) -> Permission:
     node = fleetlock.read_node_id(host)
     if isinstance(node, Unknown):
-        return Leave(answer=Answer.AWAY, why=node.why)
+        return Permission(answer=Answer.AWAY, why=node.why)
     return fleetlock.before_reboot(config.fleet.lock, config.fleet.group, node)
 
 
@@ -132,7 +132,7 @@ def _ask_board(host: Host, config: Config, asked: Asked, claim: Claim, trial: Tr
 
         def decide(board: Board) -> Entry | None:
             now = api.moment()
-            answers.append(_answer(trial, find(board, this, now=now).leave))
+            answers.append(_answer(trial, find(board, this, now=now).permission))
             if not answers[-1].claims:
                 return board.entry_of(this.node)
             return trying(board, this, replace(claim, at=now))
@@ -140,31 +140,31 @@ def _ask_board(host: Host, config: Config, asked: Asked, claim: Claim, trial: Tr
         board = read_board(api)
         settled = settle_entry(api, board, this.node, decide) if board else None
     if settled is None:
-        return replace(asked, leave=_OFF)
-    return replace(asked, leave=answers[-1], entries=said_of(settled, claim.candidate.parts))
+        return replace(asked, permission=_OFF)
+    return replace(asked, permission=answers[-1], entries=said_of(settled, claim.candidate.parts))
 
 
 def _remember(host: Host, armed: Choice, asked: Asked) -> Asked:
-    """Store what the answer means for later boots. What cannot be stored is no leave.
+    """Store what the answer means for later boots. What cannot be stored is no permission.
 
     The candidate waits on disk before it is claimed: from the claim on, one that neither waits nor
     runs has failed.
     """
     membership = store.load_membership(host)
-    if asked.leave.answer is Answer.OFF:
+    if asked.permission.answer is Answer.OFF:
         membership = replace(membership, seen=False)
-    if asked.leave.is_given and asked.candidate:
+    if asked.permission.is_given and asked.candidate:
         claim = Claim(
             fingerprint=armed.boot_set.fingerprint, candidate=asked.candidate, at=asked.at
         )
         membership = replace(membership, claim=claim)
     try:
-        if asked.leave.is_given:
+        if asked.permission.is_given:
             waiting = Waiting(entry=armed.entry, fingerprint=armed.boot_set.fingerprint)
             store.save(host, store.WAITING, waiting)
             store.save(host, store.MEMBERSHIP, membership)
     except StoreError as error:
-        return replace(asked, leave=Leave(answer=Answer.WAIT, why=str(error)))
+        return replace(asked, permission=Permission(answer=Answer.WAIT, why=str(error)))
     return asked
 
 

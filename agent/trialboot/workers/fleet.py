@@ -17,7 +17,7 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.fleet.armed import armed, armed_since
-from trialboot.core.fleet.board import Asked, Board, Candidate, Entry, Leave, Membership
+from trialboot.core.fleet.board import Asked, Board, Candidate, Entry, Membership, Permission
 from trialboot.core.fleet.decision import said_of
 from trialboot.core.fleet.look import Looked, find, known_in, remember
 from trialboot.core.fleet.looktimes import why_keep_slot
@@ -27,13 +27,13 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Answer
 from trialboot.host.door import Host
-from trialboot.host.mending import mend
 from trialboot.host.output import complain
+from trialboot.host.record_repair import repair
 from trialboot.nextboot.fleetmemory import LOOKED, read_candidate_of
 from trialboot.workers import service
 from trialboot.writers import rebootflag, store
 
-_NO_BOARD: Final = Leave(answer=Answer.OFF, why="this cluster has no board")
+_NO_BOARD: Final = Permission(answer=Answer.OFF, why="this cluster has no board")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,7 +62,7 @@ def _look(host: Host, config: Config) -> None:
     candidate, seen = armed(trial), before.seen
     without = Asked(
         at=host.moment(),
-        leave=_NO_BOARD,
+        permission=_NO_BOARD,
         fingerprint=candidate.boot_set.fingerprint if candidate else None,
     )
     result = _Result(asked=without, looked=Looked(boot=host.boot_id()))
@@ -76,8 +76,8 @@ def _look(host: Host, config: Config) -> None:
                 seen, result = found is not None, found or result
     except ClusterError as error:
         if seen:
-            leave = Leave(answer=Answer.AWAY, why=str(error))
-            _store_answer(host, replace(without, leave=leave))
+            permission = Permission(answer=Answer.AWAY, why=str(error))
+            _store_answer(host, replace(without, permission=permission))
             _remember(host, seen=True, at=NEVER)
         if seen or isinstance(error, ClusterAwayError):
             raise
@@ -124,7 +124,7 @@ def _settle(
     parts = subject.parts if subject else ()
     asked = replace(
         empty.asked,
-        leave=finding.leave,
+        permission=finding.permission,
         candidate=subject,
         entries=said_of(settled, parts) if parts else (),
     )
@@ -162,7 +162,7 @@ def _remember(
     host: Host, *, seen: bool, at: Timestamp = NEVER, policies: bool | None = None
 ) -> None:
     """Store what is new about the board, and leave the rest of the record as it is by now."""
-    mend(host, store.MEMBERSHIP, Membership)
+    repair(host, store.MEMBERSHIP, Membership)
     if isinstance(store.load(host, store.MEMBERSHIP, Membership), Unknown):
         store.set_aside(host, store.MEMBERSHIP)
     now = store.load_membership(host)

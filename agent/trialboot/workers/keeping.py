@@ -122,7 +122,7 @@ def keep_anew(host: Host, loader: Loader, boot_set: BootSet, cache: Cache, why: 
         _keep_remains(host, loader, boot_set, entry, hashes) for entry in loader.state().entries
     ):
         raise VaultError(
-            f"the boot set {shown(boot_set.fingerprint)} cannot be mended: {why}, and this host "
+            f"the boot set {shown(boot_set.fingerprint)} cannot be repaired: {why}, and this host "
             f"has its {lost} no more: «trialboot observe», and «trialboot arm» once the host's "
             "own entry runs"
         )

@@ -24,8 +24,8 @@ from trialboot.core.trial.absence import Absence, follow
 from trialboot.core.trial.aroundreboot import AFTER_BOOT, AHEAD
 from trialboot.core.trial.node import DesiredState
 from trialboot.host.door import Host
-from trialboot.host.mending import mend
 from trialboot.host.output import complain
+from trialboot.host.record_repair import repair
 from trialboot.workers import service
 from trialboot.writers import store
 
@@ -41,7 +41,7 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
     `timeout` is in seconds, for each wait on the API server.
     """
     with suppress(StoreError):  # on a full disk the copy is read all the same
-        mend(host, store.DELIVERED, store.Delivered)
+        repair(host, store.DELIVERED, store.Delivered)
     desired, boot = _read_desired(host), host.boot_id()
     if desired is None or desired.boot != boot:
         return  # what was true of another boot need not be true of this one
@@ -58,7 +58,7 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
             done=_settled(before, desired).union(told),
             is_drained=cache(lambda: _is_drained(host, api, name)),
         )
-        is_look = isinstance(before, store.Delivered) and before.wish == desired
+        is_look = isinstance(before, store.Delivered) and before.desired == desired
         _follow_absence(host, desired, result, now=api.moment(), is_look=is_look)
     if result.whose or not result.cordoned:
         service.spare(lambda: store.remove(host, store.PODS))  # the next cordon begins anew
@@ -69,7 +69,7 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
         store.save_notices(host, notices)
         raise ClusterAwayError(why)
     delivered = store.Delivered(
-        wish=desired,
+        desired=desired,
         cordoned=result.cordoned,
         foreign=bool(result.whose),
         whose=result.whose,
@@ -140,13 +140,13 @@ def _settled(before: object, desired: DesiredState) -> frozenset[str]:
 
     The next desired state brings them again.
     """
-    is_same = isinstance(before, store.Delivered) and before.wish == desired
+    is_same = isinstance(before, store.Delivered) and before.desired == desired
     return frozenset(notice.key for notice in desired.notices) if is_same else frozenset()
 
 
 @contextmanager
 def _remembered(host: Host, api: Api) -> Iterator[None]:
-    """Store whether the API server answers in this boot: at first not, for a request may hang."""
+    """Store whether the API server answers in this boot: at first not, as a request may hang."""
     before = store.load(host, store.API_SERVER, ApiServer)
     if isinstance(before, ApiServer) and before.answered:
         yield

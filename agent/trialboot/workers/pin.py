@@ -159,7 +159,7 @@ def _drop_unneeded(host: Host, trial: Trial, cache: Cache) -> None:
 def _perform_decided(
     host: Host, loader: Loader, trial: Trial, action: Action, cache: Cache
 ) -> None:
-    """Perform an action. If the known-good cannot be mended, give the host's default back."""
+    """Perform an action. If the known-good cannot be repaired, give the host's default back."""
     if isinstance(action, BootOnce):
         if other := _set_meanwhile(host, loader.state(), trial):
             renew_marks(host)
@@ -198,7 +198,7 @@ def _forget_waiting(host: Host) -> None:
 
 
 def _let_wait(host: Host, loader: Loader, candidate: Choice) -> None:
-    """Store that the candidate waits for leave. Until then the boot loader has no one-shot.
+    """Store that the candidate waits for permission. Until then the boot loader has no one-shot.
 
     As where the candidate gets it at once, this replaces any other one-shot.
     """
@@ -216,7 +216,7 @@ def perform(host: Host, loader: Loader, action: Action, cache: Cache) -> None:
             bootsets.verify(host, boot_set.fingerprint)
             _boot_kept(host, loader, boot_set)
         case Repair(boot_set):
-            _mend(host, loader, boot_set, cache)
+            _repair(host, loader, boot_set, cache)
         case Secure(boot_set):
             _secure(host, loader, boot_set)
         case GiveUp(boot_set):
@@ -254,13 +254,13 @@ def _unpin(host: Host, loader: Loader) -> None:
         raise NotGivenBackError(str(error)) from error
     service.spare(lambda: end_marks(host))
     try:
-        aptprotection.release(host)
+        aptprotection.unprotect(host)
     except HostError as error:
         why = f"autoremove still spares the known-good's packages: {error}"
         complain(why)
 
 
-def _mend(host: Host, loader: Loader, boot_set: BootSet, cache: Cache) -> None:
+def _repair(host: Host, loader: Loader, boot_set: BootSet, cache: Cache) -> None:
     """Put back what the known-good has lost: its kept files, modules, menu entry and default."""
     bootsets.finish_interrupted(host)
     try:

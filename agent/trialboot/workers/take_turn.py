@@ -1,7 +1,7 @@
-"""trialboot-take.service, at shutdown: lets a reboot with leave try the candidate that waits.
+"""trialboot-take.service, at shutdown: lets a reboot with permission try the candidate that waits.
 
 It runs behind trialboot-ask.service, whose answer it reads, and before trialboot-kexec.service.
-Without leave it takes back a one-shot that the boot loader got before this node had a fleet; so it
+Without that it takes back a one-shot that the boot loader got before this node had a fleet; so it
 does where somebody needs the next boot for other work. A one-shot that somebody else has set is
 never touched. At the end it stores what is to boot, for the next boot to compare.
 """
@@ -37,8 +37,8 @@ from trialboot.writers import contentcache, store
 
 def work(host: Host) -> None:
     """Point the boot loader, tell at the console what boots and why, and store what boots."""
-    answer = store.load(host, store.LEAVE, Asked)
-    service.spare(lambda: store.remove(host, store.LEAVE))  # it is for this reboot alone
+    answer = store.load(host, store.PERMISSION, Asked)
+    service.spare(lambda: store.remove(host, store.PERMISSION))  # it is for this reboot alone
     decision = store.read_decision(host)
     if not isinstance(decision, Decision) or not decision.trial.pinned:
         return
@@ -141,11 +141,11 @@ def _foretell(host: Host, menu: Menu, trial: Trial) -> None:
 def _loads(
     host: Host, menu: Menu, candidate: Choice, answer: Asked | None
 ) -> Fingerprint | Unknown:
-    """Return what the candidate's entry would load now; without leave nothing is read."""
+    """Return what the candidate's entry would load now; nothing without permission."""
     entry = next((entry for entry in menu.entries if entry.id == candidate.entry), None)
     if entry is None:
         return Unknown(f"the boot menu has no entry «{candidate.entry}» any more")
-    if answer is None or not answer.leave.is_given:
+    if answer is None or not answer.permission.is_given:
         return Unknown("not looked at")
     found = read_boot_set(HashedFiles(host=host, cache=contentcache.load(host)), entry)
     return found if isinstance(found, Unknown) else found.fingerprint
@@ -162,7 +162,7 @@ def _perform(host: Host, loader: Loader, move: Move, candidate: Choice) -> None:
             case Move.STAY:
                 return
     except (TrialbootError, OSError) as error:
-        failed = "waits" if move is Move.TAKE else "may boot without leave"
+        failed = "waits" if move is Move.TAKE else "may boot without permission"
         raise HostError(f"{release} {failed}: {error}") from error
 
 
@@ -184,7 +184,7 @@ def _take(host: Host, loader: Loader, candidate: Choice) -> None:
 def _take_back(host: Host, loader: Loader, candidate: Choice) -> None:
     """Store that the candidate waits, then delete its one-shot."""
     waiting = Waiting(entry=candidate.entry, fingerprint=candidate.boot_set.fingerprint)
-    # On a disk that takes no file it waits all the same, for it never had leave: `still_waits`.
+    # On a disk that takes no file it still waits, because it never had permission (`still_waits`).
     service.spare(lambda: store.save(host, store.WAITING, waiting))
     loader.forget_once()
 

@@ -30,7 +30,7 @@ def work(host: Host) -> None:
     A mistake in the configuration hides no loss of the network: whoever could correct it may not
     reach this node any more. But what is not found worse is not judged.
     """
-    learned.mend_learned(host)
+    learned.repair_learned(host)
     mistake = None
     try:
         config = read_config(host)

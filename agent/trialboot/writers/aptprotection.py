@@ -44,7 +44,7 @@ def protect(host: Host, release: str) -> None:
             write_durably(path, content, mode=0o644)
 
 
-def release(host: Host) -> None:
+def unprotect(host: Host) -> None:
     """Delete the configuration, so that no packages are protected. Raises `HostError`."""
     with errors_as(HostError, FILE):
         remove_durably(host.path(FILE))

@@ -156,8 +156,8 @@ def _digest(content: bytes) -> str:
 def perform(host: Host, changes: FileChanges, wanted: Mapping[str, bytes]) -> None:
     """Write and delete what was planned, all but `ORIGIN`. Raises `StoreError`."""
     listed, ours = read_list(host)
-    wished = (*changes.write, *(f"{folder}/" for folder in CHECK_FOLDERS))
-    folders = ours | {*_missing_folders(host, wished)}
+    needed = (*changes.write, *(f"{folder}/" for folder in CHECK_FOLDERS))
+    folders = ours | {*_missing_folders(host, needed)}
     with _told():
         _make_folder(host.path(LIST).parent, 0o700)
         _write_list(host, format_list(both(listed, changes.listed), folders))
@@ -186,7 +186,7 @@ def _told() -> Iterator[None]:
         yield
     except OSError as error:
         raise StoreError(
-            f"{error.filename}: {error.strerror}; mend that, and repeat it"
+            f"{error.filename}: {error.strerror}; repair that, and repeat it"
         ) from error
 
 

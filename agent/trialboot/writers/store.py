@@ -1,4 +1,4 @@
-"""Stores records on disk: the decision, what the Node shall say, contracts, results of workers.
+"""Stores records on disk: the decision, what the Node should say, contracts, results of workers.
 
 How a record is written and read is in `host.records`. A file that cannot be read is never deleted:
 it is renamed, with the time in its new name.
@@ -6,7 +6,7 @@ it is renamed, with the time in its new name.
 
 from contextlib import suppress
 from dataclasses import replace
-from typing import Final
+from typing import ClassVar, Final
 
 from trialboot.core import places
 from trialboot.core.dataclass import dataclass
@@ -21,7 +21,7 @@ from trialboot.core.trial.values import Decision, Trial
 from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.host.files import errors_as, sync_folder
-from trialboot.host.mending import mend
+from trialboot.host.record_repair import repair
 
 # All that a user of records needs is here.
 FORMAT: Final = records.FORMAT
@@ -60,10 +60,10 @@ MEMBERSHIP: Final = f"{STATE}/fleet.json"
 UNKNOWN_SINCE: Final = f"{STATE}/next-unknown.json"
 """Since when it is not known what the host itself would boot. Without the file, it is known."""
 WAITING: Final = f"{STATE}/waiting.json"
-"""The one-shot that waits for a reboot with leave: a `Waiting`. Without the file, none does."""
+"""The one-shot that waits for a reboot with permission: a `Waiting`. No file: none does."""
 ASKED: Final = f"{RUN}/fleet.json"
 """The fleet's last answer, for people and metrics: an `Asked`."""
-LEAVE: Final = f"{RUN}/leave"
+PERMISSION: Final = f"{RUN}/leave"
 """The fleet's answer to the reboot that is under way: an `Asked`."""
 
 _DECISION: Final = f"{STATE}/decision.json"
@@ -80,7 +80,9 @@ _SET_ASIDE: Final = regex(r"set aside as (\S+)")
 class Delivered:
     """What the API server has accepted, as far as we know."""
 
-    wish: DesiredState
+    STORED_KEYS: ClassVar = {"desired": "wish"}
+
+    desired: DesiredState
     cordoned: bool
     foreign: bool
     whose: str = ""
@@ -133,7 +135,7 @@ def load_decision(host: Host) -> Decision:
     «trialboot retry».
     """
     with suppress(StoreError, OSError):  # on a full disk the copy is read all the same
-        mend(host, _DECISION, Decision)
+        repair(host, _DECISION, Decision)
     decision = read_decision(host)
     if not isinstance(decision, Decision):
         decision = load(host, _DECISION, Decision)
@@ -184,7 +186,7 @@ def read_trial(host: Host) -> Trial:
 
 
 def save_desired(host: Host, desired: DesiredState) -> None:
-    """Store what the Node shall say, with the Events that were not delivered before."""
+    """Store what the Node should say, with the Events that were not delivered before."""
     notices = {notice.key: notice for notice in (*pending_notices(host), *desired.notices)}
     save(host, DESIRED, replace(desired, notices=tuple(notices.values())))
 
@@ -229,7 +231,7 @@ def load_away(host: Host, boot: BootId) -> float | None:
 def is_delivered(host: Host) -> bool:
     """Return whether the API server has accepted the whole desired state, as far as we know."""
     desired, delivered = load_desired(host), load_delivered(host)
-    return desired is None or (isinstance(delivered, Delivered) and delivered.wish == desired)
+    return desired is None or (isinstance(delivered, Delivered) and delivered.desired == desired)
 
 
 def load_membership(host: Host) -> Membership:

@@ -16,7 +16,7 @@ from trialboot.core.doctor.diagnosis import diagnose
 from trialboot.core.doctor.examined import Examined, Kept, Room, SeenBoard
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.fleet.board import Asked, Leave, Membership
+from trialboot.core.fleet.board import Asked, Membership, Permission
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.core.words import Answer, Level
@@ -144,8 +144,8 @@ def test_programs_that_no_kernel_can_be_asked_about_are_told(tmp_path: Path) -> 
 
 
 AT = "2026-12-18T18:31:10Z"
-AWAY = Asked(at=AT, leave=Leave(answer=Answer.AWAY, why="no answer"))
-WAIT = Asked(at=AT, leave=Leave(answer=Answer.WAIT, why="worker-1 tries it first"))
+AWAY = Asked(at=AT, permission=Permission(answer=Answer.AWAY, why="no answer"))
+WAIT = Asked(at=AT, permission=Permission(answer=Answer.WAIT, why="worker-1 tries it first"))
 
 
 @pytest.fixture

@@ -5,13 +5,13 @@ import json
 from tests.unit.cli.shell import Shell
 from tests.unit.core.fleet.samples import NEW as KERNEL
 from tests.unit.report.test_state import NEW, state, trial
-from trialboot.core.fleet.board import Asked, Leave
+from trialboot.core.fleet.board import Asked, Permission
 from trialboot.core.words import Answer, Phase
 
 FIRST = "worker-1 tries it first"
 ASKED = Asked(
     at="2026-01-01T11:56:00Z",
-    leave=Leave(answer=Answer.WAIT, why=FIRST),
+    permission=Permission(answer=Answer.WAIT, why=FIRST),
     fingerprint=NEW.boot_set.fingerprint,
     candidate=KERNEL,
 )
@@ -19,7 +19,7 @@ ASKED = Asked(
 
 def test_the_answer_comes_with_its_age(shell: Shell) -> None:
     armed = trial(Phase.ARMED, candidate=NEW)
-    shell.knows(state(armed, asked=ASKED, is_member=True, no_leave=FIRST))
+    shell.knows(state(armed, asked=ASKED, is_member=True, no_permission=FIRST))
     assert shell.run("fleet") == 0
     *_, reboot, _, age = shell.out.splitlines()
     assert reboot.endswith(f"and 6.1-new waits: {FIRST}.")
@@ -28,7 +28,9 @@ def test_the_answer_comes_with_its_age(shell: Shell) -> None:
 
 
 def test_tools_read_what_a_reboot_does_and_what_nodes_say(shell: Shell) -> None:
-    made = state(trial(Phase.ARMED, candidate=NEW), asked=ASKED, is_member=True, no_leave=FIRST)
+    made = state(
+        trial(Phase.ARMED, candidate=NEW), asked=ASKED, is_member=True, no_permission=FIRST
+    )
     shell.knows(made)
     assert shell.run("fleet", "--json") == 0
     found = json.loads(shell.out)

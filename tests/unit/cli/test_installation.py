@@ -260,7 +260,9 @@ def test_a_removal_leaves_what_was_there_before(machine: Machine) -> None:
     machine.uninstall()
     assert {str(path) for path in machine.root.rglob("*")} == before
     order = [
-        machine.ran.index(line) for line in machine.ran if "release" in line or line == REMOVE
+        machine.ran.index(line)
+        for line in machine.ran
+        if "workers.uninstall" in line or line == REMOVE
     ]
     assert machine.ran[0] == "systemctl stop trialboot*"
     assert order == [1, 2]
@@ -285,7 +287,7 @@ def test_the_script_names_what_it_leaves(machine: Machine) -> None:
 def test_where_the_boot_loader_is_not_given_back_all_stays(machine: Machine) -> None:
     machine.install()
     before = machine.files()
-    machine.refused = "trialboot.workers.release"
+    machine.refused = "trialboot.workers.uninstall"
     with pytest.raises(TrialbootError, match="nothing was removed"):
         machine.uninstall()
     assert machine.files() == before

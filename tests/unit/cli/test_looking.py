@@ -13,7 +13,7 @@ from tests.unit.report.test_state import WHOSE, WISH, outlook, state, trial
 from trialboot.cli import commands
 from trialboot.cli.looking import PATIENCE
 from trialboot.core.errors import HostError
-from trialboot.core.fleet.board import Asked, Leave
+from trialboot.core.fleet.board import Asked, Permission
 from trialboot.core.nextboot.change import Change
 from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
 from trialboot.core.words import Answer, Area, Phase
@@ -78,8 +78,13 @@ def test_the_fleet_is_asked_by_now_whether_a_reboot_tries_what_waits(tmp_path: P
     clock, armed = folder_host(tmp_path), trial(Phase.ARMED, candidate=CANDIDATE)
 
     def answer(at: str, *, go: bool) -> None:
-        leave = Leave(answer=Answer.GO if go else Answer.WAIT, why="another node tries it first")
-        view = {"asked": Asked(at=at, leave=leave), "no_leave": "" if go else leave.why}
+        permission = Permission(
+            answer=Answer.GO if go else Answer.WAIT, why="another node tries it first"
+        )
+        view = {
+            "asked": Asked(at=at, permission=permission),
+            "no_permission": "" if go else permission.why,
+        }
         found = state(armed, outlook=outlook(changes=(CHANGE,)), is_member=True, **view)
         statefile.write_state(clock, found)
 
@@ -95,7 +100,7 @@ def test_the_fleet_is_asked_by_now_whether_a_reboot_tries_what_waits(tmp_path: P
 
 
 OLD, NEW = "2026-01-01T11:50:00Z", "2026-01-01T12:00:01Z"  # the folder's clock begins at noon
-CORDONED = Delivered(wish=WISH, cordoned=True, foreign=True, whose=WHOSE)
+CORDONED = Delivered(desired=WISH, cordoned=True, foreign=True, whose=WHOSE)
 FREE = replace(CORDONED, cordoned=False, foreign=False, whose="")
 
 
@@ -132,7 +137,7 @@ def test_a_cordon_that_is_gone_is_not_told_any_more(tmp_path: Path) -> None:
 
 def test_whose_turn_it_is_is_asked_for_where_a_change_waits(tmp_path: Path) -> None:
     desk = Desk(tmp_path, "")
-    asked = Asked(at=OLD, leave=Leave(answer=Answer.GO, why="this node tries it first"))
+    asked = Asked(at=OLD, permission=Permission(answer=Answer.GO, why="this node tries it first"))
     view = {"asked": asked, "is_member": True}
     for phase, asks in ((Phase.ARMED, ["LookAtBoard"]), (Phase.STEADY, [])):
         desk.calls.clear()

@@ -11,7 +11,7 @@ from tests.unit.cli.shell import Shell
 from tests.unit.report.test_state import NEW, state, trial
 from trialboot.cli.may_reboot import PAUSE
 from trialboot.core.errors import HostError
-from trialboot.core.fleet.board import Asked, Leave
+from trialboot.core.fleet.board import Asked, Permission
 from trialboot.core.words import Answer, Phase
 
 FIRST = "worker-1 tries it first"
@@ -36,7 +36,7 @@ class Daemon(Shell):
         armed = trial(Phase.ARMED, candidate=NEW)
         why = self.says if waits else ""
         against = tuple(filter(None, (self.more, why)))
-        return json.dumps(state(armed, no_leave=why, is_member=True, against_reboot=against))
+        return json.dumps(state(armed, no_permission=why, is_member=True, against_reboot=against))
 
 
 @pytest.mark.parametrize("says", [FIRST, AWAY])
@@ -78,7 +78,7 @@ def test_what_is_no_length_of_time_is_wrong_usage() -> None:
 
 # --- what the fleet says by now -----------------------------------------------------------------
 
-OLD, TURN = "2026-01-01T11:51:00Z", Leave(answer=Answer.GO, why="this node tries it first")
+OLD, TURN = "2026-01-01T11:51:00Z", Permission(answer=Answer.GO, why="this node tries it first")
 
 
 class Board(Daemon):
@@ -95,10 +95,12 @@ class Board(Daemon):
             self.asked_at = "2026-01-01T12:00:00Z"
             return ""
         why = "" if self.asked_at == OLD else FIRST
-        leave = replace(TURN, answer=Answer.WAIT, why=why) if why else TURN
-        asked = Asked(at=self.asked_at, leave=leave, fingerprint=NEW.boot_set.fingerprint)
+        permission = replace(TURN, answer=Answer.WAIT, why=why) if why else TURN
+        asked = Asked(
+            at=self.asked_at, permission=permission, fingerprint=NEW.boot_set.fingerprint
+        )
         armed = trial(Phase.ARMED, candidate=NEW)
-        view = {"asked": asked, "is_member": True, "no_leave": why}
+        view = {"asked": asked, "is_member": True, "no_permission": why}
         return json.dumps(state(armed, against_reboot=(why,) if why else (), **view))
 
 

@@ -149,7 +149,7 @@ def test_a_hold_is_told_by_status(shell: Shell, until: str, ends: str) -> None:
 
 def test_who_lets_a_node_go_alone_reads_what_speaks_against_it(shell: Shell) -> None:
     armed = trial(Phase.ARMED, candidate=NEW)
-    shell.knows(state(armed, no_leave="it failed on worker-1", is_member=True))
+    shell.knows(state(armed, no_permission="it failed on worker-1", is_member=True))
     assert shell.run("go-alone", "--yes", "a fix", "in a hurry") == 0
     assert shell.err.startswith(
         "The next reboot will try 6.1-new on this host, although it failed on worker-1.\n"

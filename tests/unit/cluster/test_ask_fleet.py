@@ -47,7 +47,7 @@ class Down:
         return self.answer()
 
     def answer(self):
-        found = store.load(self.host, store.LEAVE, Asked)
+        found = store.load(self.host, store.PERMISSION, Asked)
         assert not isinstance(found, Unknown)
         return found
 
@@ -76,7 +76,7 @@ def said(server):
 
 def test_the_first_node_says_that_it_tries_the_candidate_and_may_go(down, server):
     asked = down.asks()
-    assert asked.leave.answer is Answer.GO
+    assert asked.permission.answer is Answer.GO
     assert asked.fingerprint == ARMED.candidate.boot_set.fingerprint
     assert (said(server).said, said(server).candidate) == (Said.TRYING, NEW)
     assert sent(server) == ["GET", "PATCH"]
@@ -90,7 +90,7 @@ def test_the_first_node_says_that_it_tries_the_candidate_and_may_go(down, server
 def test_what_failed_here_before_stays_on_the_board(down, server):
     failed = replace(says("node-a", Said.WORSE, 0, "kernel 1"), why="no route")
     server.add_board({MINE: entry_text(failed)})
-    assert down.asks().leave.is_given
+    assert down.asks().permission.is_given
     assert [each.said for each in said(server).all] == [Said.TRYING, Said.WORSE]
     assert failed in said(server).all
 
@@ -98,8 +98,8 @@ def test_what_failed_here_before_stays_on_the_board(down, server):
 def test_the_second_node_waits_and_writes_nothing(down, server):
     server.add_board({"node.worker-1": entry_text(says("worker-1", Said.TRYING))})
     asked = down.asks()
-    assert asked.leave.answer is Answer.WAIT
-    assert "worker-1" in asked.leave.why
+    assert asked.permission.answer is Answer.WAIT
+    assert "worker-1" in asked.permission.why
     assert [entry.node for entry in asked.entries] == ["worker-1"]
     assert sent(server) == ["GET"]
     assert store.load_membership(down.host).claim is None
@@ -119,9 +119,9 @@ def alone(down):
 def test_on_the_operators_word_a_node_goes_alone_and_says_so(alone, server, others):
     server.add_board({"node.worker-1": entry_text(says("worker-1", others))})
     asked = alone.asks()
-    assert asked.leave.answer is Answer.GO
-    assert "by the operator's word, although" in asked.leave.why
-    assert "worker-1" in asked.leave.why
+    assert asked.permission.answer is Answer.GO
+    assert "by the operator's word, although" in asked.permission.why
+    assert "worker-1" in asked.permission.why
     assert said(server).said is Said.TRYING
     assert store.load_membership(alone.host).claim.candidate == NEW
 
@@ -129,24 +129,24 @@ def test_on_the_operators_word_a_node_goes_alone_and_says_so(alone, server, othe
 def test_a_node_that_goes_alone_needs_no_cluster(alone, server):
     server.refuse_connections()
     asked = alone.asks()
-    assert asked.leave.answer is Answer.GO
+    assert asked.permission.answer is Answer.GO
     assert store.load_membership(alone.host).claim.candidate == NEW
 
 
 def test_whoever_goes_alone_is_still_remembered(alone):
     """Without what it changes nothing can be claimed, and a failure would not count."""
     alone.host.path(store.OUTLOOK).unlink()
-    assert alone.asks().leave.answer is Answer.WAIT
+    assert alone.asks().permission.answer is Answer.WAIT
 
 
 def test_who_is_overtaken_decides_again_and_not_for_ever(down, server):
     server.fail_next(409, method="PATCH", path="configmaps")
-    assert down.asks().leave.answer is Answer.GO
+    assert down.asks().permission.answer is Answer.GO
     assert sent(server) == ["GET", "PATCH"] * 2
     server.change_board({MINE: None})
     server.fail_next(409, method="PATCH", times=99, path="configmaps")
     before = down.host.monotonic()
-    assert down.asks().leave.answer is Answer.AWAY
+    assert down.asks().permission.answer is Answer.AWAY
     assert 10 < down.host.monotonic() - before <= 20
 
 
@@ -156,13 +156,13 @@ def test_no_answer_is_a_no(down, server, status):
         server.fail_next(status, times=9)
     else:
         server.refuse_connections()
-    assert down.asks().leave.answer is Answer.AWAY
+    assert down.asks().permission.answer is Answer.AWAY
     assert store.load_membership(down.host) == Membership(seen=True)
 
 
 def test_a_board_that_was_deleted_asks_nothing_of_anybody(down, server):
     server.remove_board()
-    assert down.asks().leave.answer is Answer.OFF
+    assert down.asks().permission.answer is Answer.OFF
     assert not store.load_membership(down.host).seen
     assert is_waiting(down.host, ARMED)
 
@@ -172,7 +172,7 @@ def test_what_waits_goes_without_a_question_where_there_is_no_board_any_more(dow
     store.save(down.host, store.MEMBERSHIP, Membership())
     waiting = Waiting(entry=candidate.entry, fingerprint=candidate.boot_set.fingerprint)
     store.save(down.host, store.WAITING, waiting)
-    assert down.asks().leave.answer is Answer.OFF
+    assert down.asks().permission.answer is Answer.OFF
     assert sent(server) == []
 
 
@@ -244,9 +244,9 @@ def test_only_a_reboot_asks_and_an_older_answer_is_gone(down, server, jobs):
     assert (down.asks(), sent(server)) == (None, [])
 
 
-def test_what_cannot_be_told_for_a_reboot_has_no_leave(down, server):
+def test_what_cannot_be_told_for_a_reboot_has_no_permission(down, server):
     down.jobs = ""
-    with pytest.raises(HostError, match="no leave is asked for: «systemctl» ended with 1"):
+    with pytest.raises(HostError, match="no permission is asked for: «systemctl» ended with 1"):
         down.asks()
     assert (down.answer(), sent(server)) == (None, [])
 
@@ -260,8 +260,8 @@ def test_what_the_last_outlook_does_not_know_is_not_asked_for(down, server, chan
         parts = NEW.parts if change == "another" else ()
         store.save(down.host, store.OUTLOOK, replace(OUTLOOK, wanted=wanted, parts=parts))
     asked = down.asks()
-    assert asked.leave.answer is Answer.WAIT
-    assert "what it changes was not read" in asked.leave.why
+    assert asked.permission.answer is Answer.WAIT
+    assert "what it changes was not read" in asked.permission.why
     assert sent(server) == []
 
 
@@ -269,8 +269,8 @@ def test_leave_that_cannot_be_remembered_is_none(down):
     """Else a candidate that fails would count as one that was never tried."""
     down.host.path(f"{store.STATE}/.fleet.json.draft").mkdir()
     asked = down.asks()
-    assert asked.leave.answer is Answer.WAIT
-    assert "fleet.json cannot be written" in asked.leave.why
+    assert asked.permission.answer is Answer.WAIT
+    assert "fleet.json cannot be written" in asked.permission.why
     assert is_waiting(down.host, ARMED)
 
 
@@ -284,10 +284,10 @@ def test_a_candidate_that_was_taken_and_never_came_up_is_not_asked_for_again(dow
 def test_a_retry_counts_for_the_very_next_reboot(down, server):
     """Also before the next look at the board."""
     server.add_board({MINE: entry_text(says("node-a", Said.WORSE))})
-    assert down.asks().leave.answer is Answer.FAILED
+    assert down.asks().permission.answer is Answer.FAILED
     forgiven = replace(ARMED, forgiven_at="2026-01-01T01:00:00Z")
     store.save_decision(down.host, Decision(trial=forgiven))
-    assert down.asks().leave.answer is Answer.GO
+    assert down.asks().permission.answer is Answer.GO
 
 
 def test_a_lock_is_asked_instead_of_the_board(down, server):
@@ -295,13 +295,13 @@ def test_a_lock_is_asked_instead_of_the_board(down, server):
     machine.unlink()
     with LockServer() as lock:
         configure(down.host, f'[fleet]\nlock = "{lock.url}"')
-        assert "/etc/machine-id" in down.asks().leave.why
+        assert "/etc/machine-id" in down.asks().permission.why
         machine.write_text(f"{'5' * 32}\n")
-        assert down.asks().leave.answer is Answer.GO
+        assert down.asks().permission.answer is Answer.GO
         store.save(down.host, store.MEMBERSHIP, Membership())
         lock.holders["default"] = {"somebody"}
-        assert not down.asks().leave.is_given
+        assert not down.asks().permission.is_given
         alone = replace(ARMED, alone=ARMED.candidate.boot_set.fingerprint)
         store.save_decision(down.host, Decision(trial=alone))
-        assert down.asks().leave.is_given
+        assert down.asks().permission.is_given
     assert sent(server) == []

@@ -23,7 +23,7 @@ from trialboot.core.fleet.messages import entry_text, parse_board
 from trialboot.core.trial.values import Decision, Moment, Trial
 from trialboot.core.words import Answer, Said
 from trialboot.host.door import Host
-from trialboot.nextboot.fleetmemory import LOOKED, read_why_no_leave
+from trialboot.nextboot.fleetmemory import LOOKED, read_why_no_permission
 from trialboot.workers import ask_fleet, fleet
 from trialboot.writers import rebootflag, store
 
@@ -94,11 +94,11 @@ def test_a_cluster_without_the_manifest_has_no_board(host: Host, server: ApiServ
     server.cluster.has_role = False
     fleet.work(host)
     assert sent(server) == ["GET"]
-    assert asked(host).leave.answer is Answer.OFF
+    assert asked(host).permission.answer is Answer.OFF
     assert asked(host).fingerprint == trials.NEW.boot_set.fingerprint
     membership = store.load_membership(host)
     assert (membership.seen, membership.looked_at) == (False, asked(host).at)
-    assert read_why_no_leave(host, WAITING) == ""
+    assert read_why_no_permission(host, WAITING) == ""
 
 
 def test_a_host_without_a_cluster_has_no_board(host: Host, server: ApiServer) -> None:
@@ -109,7 +109,7 @@ def test_a_host_without_a_cluster_has_no_board(host: Host, server: ApiServer) ->
     had_leave(host)
     with pytest.raises(Exception, match="no kubelet credential found"):
         fleet.work(host)
-    assert asked(host).leave.answer is Answer.AWAY
+    assert asked(host).permission.answer is Answer.AWAY
 
 
 def test_a_node_at_rest_asks_once_and_at_first_what_guards_the_board(
@@ -131,7 +131,7 @@ def test_a_board_that_was_deleted_is_none_any_more(host: Host, server: ApiServer
     server.remove_board()
     fleet.work(host)
     assert not store.load_membership(host).seen
-    assert asked(host).leave.answer is Answer.OFF
+    assert asked(host).permission.answer is Answer.OFF
 
 
 def test_a_server_that_is_away_is_a_no_once_the_board_was_seen(
@@ -140,14 +140,14 @@ def test_a_server_that_is_away_is_a_no_once_the_board_was_seen(
     server.refuse_connections()
     with pytest.raises(ClusterAwayError):
         fleet.work(host)
-    assert read_why_no_leave(host, WAITING) == ""
+    assert read_why_no_permission(host, WAITING) == ""
     server.accept_connections()
     fleet.work(host)
     looked_at = store.load_membership(host).looked_at
     server.refuse_connections()
     with pytest.raises(ClusterAwayError):
         fleet.work(host)
-    assert "did not answer" in read_why_no_leave(host, WAITING)
+    assert "did not answer" in read_why_no_permission(host, WAITING)
     assert store.load_membership(host).looked_at == looked_at
 
 
@@ -157,7 +157,7 @@ def test_a_right_that_was_lost_is_a_no_and_an_error(host: Host, server: ApiServe
     with pytest.raises(RefusedError, match="no right to read"):
         fleet.work(host)
     assert store.load_membership(host).seen
-    assert "no right to read" in read_why_no_leave(host, WAITING)
+    assert "no right to read" in read_why_no_permission(host, WAITING)
 
 
 def test_who_has_the_node_part_switched_off_asks_nobody_and_waits_for_nobody(
@@ -201,14 +201,14 @@ def test_the_answer_names_who_goes_first_and_what_the_fleet_says(
     server.add_board({f"node.{entry.node}": entry_text(entry) for entry in (first, other)})
     fleet.work(host)
     assert sent(server) == ["GET"]
-    assert read_why_no_leave(host, WAITING) == "worker-1 tries it first"
+    assert read_why_no_permission(host, WAITING) == "worker-1 tries it first"
     assert (asked(host).candidate, asked(host).entries) == (NEW, (first,))
 
 
-def test_what_changed_since_it_was_armed_has_no_leave(host: Host) -> None:
+def test_what_changed_since_it_was_armed_has_no_permission(host: Host) -> None:
     store.save(host, store.OUTLOOK, replace(OUTLOOK, wanted=trials.OTHER, parts=NEW.parts))
     fleet.work(host)
-    assert "was not read since it was armed" in read_why_no_leave(host, WAITING)
+    assert "was not read since it was armed" in read_why_no_permission(host, WAITING)
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ from tests.fakes.lockserver import LockServer
 from trialboot.cluster.fleetlock import before_reboot, read_node_id, steady_state
 from trialboot.core.errors import ClusterAwayError
 from trialboot.core.facts import Unknown
-from trialboot.core.fleet.board import Leave
+from trialboot.core.fleet.board import Permission
 from trialboot.core.words import Answer
 from trialboot.host.door import Host
 
@@ -23,8 +23,8 @@ def server():
 
 
 def test_a_slot_is_held_until_it_is_given_back(server):
-    yes = Leave(answer=Answer.GO, why="the FleetLock server gave this node a slot")
-    no = Leave(
+    yes = Permission(answer=Answer.GO, why="the FleetLock server gave this node a slot")
+    no = Permission(
         answer=Answer.WAIT,
         why="the FleetLock server gives no slot: all 1 semaphore slots currently locked",
     )
@@ -39,16 +39,16 @@ def test_a_slot_is_held_until_it_is_given_back(server):
 
 
 def test_a_group_that_the_server_does_not_know_is_named(server):
-    leave = before_reboot(server.url, "others", "a")
-    assert leave.answer is Answer.WAIT
-    assert leave.why == 'the FleetLock server gives no slot: unknown group "others"'
+    permission = before_reboot(server.url, "others", "a")
+    assert permission.answer is Answer.WAIT
+    assert permission.why == 'the FleetLock server gives no slot: unknown group "others"'
     with pytest.raises(ClusterAwayError, match='not take the slot back: unknown group "others"'):
         steady_state(server.url, "others", "a")
 
 
 def test_the_base_url_may_have_a_path(server):
-    leave = before_reboot(f"{server.url}/base/", "default", "a")
-    assert leave == Leave(answer=Answer.AWAY, why="no FleetLock server: it answers 404")
+    permission = before_reboot(f"{server.url}/base/", "default", "a")
+    assert permission == Permission(answer=Answer.AWAY, why="no FleetLock server: it answers 404")
 
 
 @pytest.mark.parametrize(
@@ -67,20 +67,20 @@ def test_the_base_url_may_have_a_path(server):
         (b"", "URL did not answer: Remote end closed connection without response"),
     ],
 )
-def test_another_answer_is_no_leave(server, instead, why):
+def test_another_answer_is_no_permission(server, instead, why):
     server.instead = instead.replace(b"URL", server.url.encode())
-    leave = before_reboot(server.url, "default", "a")
-    assert leave.answer is Answer.AWAY
-    assert leave.why.strip() == why.replace("URL", server.url)
+    permission = before_reboot(server.url, "default", "a")
+    assert permission.answer is Answer.AWAY
+    assert permission.why.strip() == why.replace("URL", server.url)
     assert server.holders["default"] == set()
 
 
-def test_a_server_that_is_not_there_is_no_leave():
+def test_a_server_that_is_not_there_is_no_permission():
     with socket.create_server(("127.0.0.1", 0)) as free:
         url = f"http://127.0.0.1:{free.getsockname()[1]}"
-    leave = before_reboot(url, "default", "a")
-    assert (leave.answer, leave.is_given) == (Answer.AWAY, False)
-    assert leave.why == f"{url} did not answer: [Errno 111] Connection refused"
+    permission = before_reboot(url, "default", "a")
+    assert (permission.answer, permission.is_given) == (Answer.AWAY, False)
+    assert permission.why == f"{url} did not answer: [Errno 111] Connection refused"
     with pytest.raises(ClusterAwayError, match="Connection refused"):
         steady_state(url, "default", "a")
 
@@ -90,16 +90,16 @@ def test_only_an_authority_of_the_system_is_trusted(
 ):
     keys = pki.make(tmp_path)
     with LockServer(pair=keys.server) as server:
-        leave = before_reboot(server.url, "default", "a")
-        assert leave.answer is Answer.AWAY
-        assert leave.why.startswith(
+        permission = before_reboot(server.url, "default", "a")
+        assert permission.answer is Answer.AWAY
+        assert permission.why.startswith(
             f"{server.url} has a certificate that this host does not trust"
         )
         monkeypatch.setenv("SSL_CERT_FILE", str(keys.ca))  # OpenSSL's own name for the system's
         assert before_reboot(server.url, "default", "a").answer is Answer.GO
         other = server.url.replace("127.0.0.1", "localhost")
-        leave = before_reboot(other, "default", "a")
-        assert "Hostname mismatch" in leave.why
+        permission = before_reboot(other, "default", "a")
+        assert "Hostname mismatch" in permission.why
 
 
 def test_the_id_of_a_node_is_made_from_its_machine_id(tmp_path: Path):

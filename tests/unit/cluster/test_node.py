@@ -12,7 +12,7 @@ from tests.fakes.apiserver import ApiServer
 from tests.fakes.kube_answers import Refused
 from tests.fakes.pki import PKI
 from trialboot.cluster.api import Api, Body
-from trialboot.cluster.cordon import RECEIPT
+from trialboot.cluster.cordon import OWNERSHIP
 from trialboot.cluster.node import (
     CONDITION,
     NodeUpdate,
@@ -49,8 +49,8 @@ def _send(
 
 def _node(server: ApiServer) -> tuple[bool, str | None]:
     node = server.nodes["node-a"]
-    receipt = node["metadata"].get("annotations", {}).get(RECEIPT)
-    return node["spec"].get("unschedulable", False), receipt
+    ownership = node["metadata"].get("annotations", {}).get(OWNERSHIP)
+    return node["spec"].get("unschedulable", False), ownership
 
 
 def condition_of(server: ApiServer) -> Any:
@@ -134,8 +134,8 @@ def test_the_node_is_ready_only_if_its_condition_says_so(
 def test_a_trial_cordons_tells_the_condition_and_an_event(api: Api, server: ApiServer) -> None:
     delivered = _send(api, replace(TRIAL, notices=(NOTICE,)))
     assert delivered == NodeUpdate(cordoned=True, ready=True, notices=frozenset({NOTICE.key}))
-    cordoned, receipt = _node(server)
-    assert (cordoned, json.loads(receipt or "")) == (True, json.loads(OURS))
+    cordoned, ownership = _node(server)
+    assert (cordoned, json.loads(ownership or "")) == (True, json.loads(OURS))
     assert condition_of(server)["status"] == "Unknown"
     (event,) = server.events
     assert event["metadata"]["name"] == "node-a.trialboot-1f3a-condemned"
@@ -357,8 +357,8 @@ def test_other_reasons_renew_the_receipt_of_a_standing_cordon(api: Api, server: 
     trial = following(None, TRIAL)
     _send(api, trial)
     _send(api, following(trial, replace(FAILED, boot="back")), boot="back")
-    cordoned, receipt = _node(server)
-    assert (cordoned, json.loads(receipt or "")) == (
+    cordoned, ownership = _node(server)
+    assert (cordoned, json.loads(ownership or "")) == (
         True,
         {"by": "trialboot", "boot": "back", "at": AT, "reason": "TrialFailed"},
     )

@@ -7,27 +7,27 @@ from typing import Any
 import pytest
 
 from tests.unit.cluster.test_node import AT, OURS, PROVEN, TRIAL
-from trialboot.cluster.cordon import RECEIPT, decide_cordon
+from trialboot.cluster.cordon import OWNERSHIP, decide_cordon
 from trialboot.cluster.node import CONDITION, decide_condition, event_name
 from trialboot.core.trial.node import DesiredState
 
 OLD = OURS.replace(AT, "2026-11-20T12:00:00Z")
 OTHER_REASON = OURS.replace("TrialRunning", "TrialUnsure")
-MARK_ONLY = {"metadata": {"resourceVersion": "7", "annotations": {RECEIPT: None}}}
+MARK_ONLY = {"metadata": {"resourceVersion": "7", "annotations": {OWNERSHIP: None}}}
 UNCORDON = {**MARK_ONLY, "spec": {"unschedulable": None}}
 CORDON = {
-    "metadata": {"resourceVersion": "7", "annotations": {RECEIPT: OURS.replace(" ", "")}},
+    "metadata": {"resourceVersion": "7", "annotations": {OWNERSHIP: OURS.replace(" ", "")}},
     "spec": {"unschedulable": True},
 }
 RENEW = {"metadata": CORDON["metadata"]}
 
 
-def _object(receipt: str | None, cordoned: object, *owners: str) -> dict[str, Any]:
+def _object(ownership: str | None, cordoned: object, *owners: str) -> dict[str, Any]:
     field: dict[str, Any] = {"f:spec": {"f:unschedulable": {}}}
     return {
         "metadata": {
             "resourceVersion": "7",
-            "annotations": {} if receipt is None else {RECEIPT: receipt},
+            "annotations": {} if ownership is None else {OWNERSHIP: ownership},
             "managedFields": [{"manager": owner, "fieldsV1": field} for owner in owners],
         },
         "spec": {"unschedulable": True} if cordoned else {},
@@ -84,8 +84,8 @@ def test_a_cordon_that_was_taken_off_is_set_again(
 ) -> None:
     patch = decide_cordon(node, TRIAL, "6f1c")
     assert patch is not None
-    receipt = json.loads(patch["metadata"]["annotations"][RECEIPT])
-    assert (receipt.get("again"), receipt["boot"]) == (again, "6f1c")
+    ownership = json.loads(patch["metadata"]["annotations"][OWNERSHIP])
+    assert (ownership.get("again"), ownership["boot"]) == (again, "6f1c")
     assert patch.get("spec") == ({"unschedulable": True} if cordons else None)
 
 

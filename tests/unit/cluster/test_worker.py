@@ -10,7 +10,7 @@ from tests.fakes.folder import write
 from tests.fakes.kube_answers import Refused, failure
 from tests.fakes.kube_cluster import Pods
 from tests.unit.cluster.test_node import NOTICE, PROVEN, TRIAL
-from trialboot.cluster.cordon import RECEIPT
+from trialboot.cluster.cordon import OWNERSHIP
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
 from trialboot.core.facts import ApiServer as Met
 from trialboot.core.trial.absence import Absence
@@ -104,7 +104,7 @@ def test_an_event_is_sent_once_however_many_there_were(host: Host, server: ApiSe
     """The key of an Event begins with the id of its boot, which is random."""
     earlier = tuple(f"ffff{number:04}-bootproven" for number in range(store.NOTICES_REMEMBERED))
     store.save_delivered(
-        host, store.Delivered(wish=TRIAL, cordoned=True, foreign=False, notices=earlier)
+        host, store.Delivered(desired=TRIAL, cordoned=True, foreign=False, notices=earlier)
     )
     store.save_desired(host, replace(TRIAL, notices=(replace(NOTICE, key="0000-stranded"),)))
     node.work(host)
@@ -266,7 +266,7 @@ def test_a_node_that_cannot_list_its_pods_is_uncordoned(
 def test_who_takes_the_receipt_off_keeps_the_cordon(host: Host, server: ApiServer) -> None:
     """As the manual has it: kubectl annotate node NODE trialboot.io/cordoned-"""
     node.work(host)
-    server.change("node-a", {"metadata": {"annotations": {RECEIPT: None}}}, "kubectl-annotate")
+    server.change("node-a", {"metadata": {"annotations": {OWNERSHIP: None}}}, "kubectl-annotate")
     node.work(host)
     assert _prove(host, server)[0]
 

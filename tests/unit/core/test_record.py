@@ -18,6 +18,7 @@ from trialboot.core.trial.values import Choice, Decision, Trial
 from trialboot.core.verify.contract import Contract
 from trialboot.core.verify.facts import Network, Unit
 from trialboot.core.verify.judging import Patience
+from trialboot.core.verify.verdict import Check, CheckAnswer
 from trialboot.core.words import Outcome, Phase
 
 
@@ -236,3 +237,11 @@ def test_a_list_may_stand_where_one_of_several_kinds_does() -> None:
 def test_a_number_that_is_too_large_is_named() -> None:
     with pytest.raises(ValueError, match="record: a number is too large"):
         parse(float, 10**400)
+
+
+def test_a_renamed_field_keeps_its_key_on_disk() -> None:
+    check = Check(name="load", answer=CheckAnswer.FAIL, conclusive=True)
+    record = through_json(check)
+    assert (record["proof"], parse(Check, record)) == (True, check)
+    assert refused(Check, {**record, "conclusive": True}) == "record: unknown key: conclusive"
+    assert refused(Check, {**record, "proof": 1}) == "record.proof: bool expected, found int"

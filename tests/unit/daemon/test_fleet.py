@@ -14,7 +14,7 @@ from tests.unit.core.trial.test_reboot import OUTLOOK
 from tests.unit.daemon.desk import Desk
 from trialboot.config import Config, Fleet, Node
 from trialboot.core.errors import ClusterAwayError, RefusedError
-from trialboot.core.fleet.board import Asked, Leave, Membership
+from trialboot.core.fleet.board import Asked, Membership, Permission
 from trialboot.core.fleet.look import Looked
 from trialboot.core.fleet.looktimes import RARELY, SOON
 from trialboot.core.trial.values import Decision
@@ -24,7 +24,7 @@ from trialboot.nextboot.fleetmemory import LOOKED
 from trialboot.writers import rebootflag, store
 
 HOUR, DAY = 3600, 86400
-FAILED = Leave(answer=Answer.FAILED, why="it failed on worker-1")
+FAILED = Permission(answer=Answer.FAILED, why="it failed on worker-1")
 
 
 class FleetDesk(Desk):
@@ -33,7 +33,7 @@ class FleetDesk(Desk):
     worker = "fleet"
 
     def __init__(self, root: Path) -> None:
-        self.leave = NO.leave
+        self.permission = NO.permission
         self.calls, self.seen = False, True
         self.config = Config()
         self.decision = Decision(trial=trials.STEADY)
@@ -57,7 +57,9 @@ class FleetDesk(Desk):
     def work(self) -> None:
         now, trial = self.host.moment(), self.decision.trial
         waits = trial.candidate.boot_set.fingerprint if trial.candidate else None
-        store.save(self.host, store.ASKED, Asked(at=now, leave=self.leave, fingerprint=waits))
+        store.save(
+            self.host, store.ASKED, Asked(at=now, permission=self.permission, fingerprint=waits)
+        )
         store.save(self.host, LOOKED, Looked(boot=trials.HERE, calls=self.calls))
         before = store.load_membership(self.host)
         self.remembers(replace(before, seen=self.seen, looked_at=now))
@@ -100,7 +102,7 @@ def test_what_is_armed_is_asked_for_at_once_and_then_every_ten_minutes(desk: Fle
     desk.later(DAY)
     desk.arms()
     assert desk.later(HOUR) == [10, *(10 + SOON * n for n in range(1, 6))]
-    desk.leave = FAILED
+    desk.permission = FAILED
     desk.later(SOON)
     assert len(desk.later(10 * HOUR)) == 10
 
@@ -116,7 +118,7 @@ def test_who_asks_whether_it_may_be_tried_gets_an_answer_of_now(desk: FleetDesk)
 
 
 def test_where_no_board_is_nobody_is_asked_again(desk: FleetDesk) -> None:
-    desk.seen, desk.leave = False, Leave(answer=Answer.OFF, why="no board")
+    desk.seen, desk.permission = False, Permission(answer=Answer.OFF, why="no board")
     desk.arms()
     assert len(desk.later(DAY)) <= 2
     assert len(desk.later(10 * DAY)) == 10
@@ -143,7 +145,7 @@ def test_without_the_node_part_nothing_is_asked(desk: FleetDesk) -> None:
     desk.config = Config(node=Node(enabled=False))
     desk.arms()
     assert desk.later(3 * DAY) == []
-    assert desk.fleet.why_no_leave == ""
+    assert desk.fleet.why_no_permission == ""
 
 
 def test_who_switches_the_node_part_off_leaves_the_fleet(desk: FleetDesk) -> None:
@@ -199,7 +201,7 @@ def test_with_a_lock_the_slot_is_given_back_once_in_each_boot(desk: FleetDesk) -
     desk.decision = Decision(trial=BLESSED)
     assert desk.later(3 * DAY) == [10]
     desk.arms()
-    assert (desk.fleet.asked, desk.fleet.why_no_leave) == (None, "")
+    assert (desk.fleet.asked, desk.fleet.why_no_permission) == (None, "")
 
 
 # --- what follows from the answer ---------------------------------------------------------------
@@ -209,10 +211,10 @@ def test_people_are_told_why_a_reboot_would_not_try_it(desk: FleetDesk) -> None:
     assert desk.fleet.asked is None
     desk.arms()
     desk.later(20)
-    assert desk.fleet.why_no_leave == "worker-1 tries it first"
-    desk.leave = GO.leave
+    assert desk.fleet.why_no_permission == "worker-1 tries it first"
+    desk.permission = GO.permission
     desk.later(SOON)
-    assert desk.fleet.why_no_leave == ""
+    assert desk.fleet.why_no_permission == ""
 
 
 def test_this_host_asks_for_a_reboot_while_it_is_its_turn(desk: FleetDesk) -> None:

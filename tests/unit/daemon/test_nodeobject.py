@@ -47,7 +47,7 @@ class NodeDesk(Desk):
     def work(self) -> None:
         desired = store.load_desired(self.host)
         delivered = store.Delivered(
-            wish=desired,
+            desired=desired,
             cordoned=desired.cordoned or self.cordoned,
             foreign=self.cordoned,
             ready=self.ready,
@@ -61,7 +61,7 @@ def desk(tmp_path: Path) -> NodeDesk:
 
 
 @pytest.mark.parametrize("uptime", [10, 90000])
-def test_a_wished_cordon_is_looked_at_all_the_time(desk: NodeDesk, uptime: float) -> None:
+def test_a_desires_cordon_is_looked_at_all_the_time(desk: NodeDesk, uptime: float) -> None:
     """Somebody may drain the node, or take the cordon off."""
     desk.boots(uptime)
     desk.node.tell(CORDON)
@@ -129,7 +129,7 @@ def test_a_boot_has_a_wish_of_its_own_once_it_is_known_what_runs(desk: NodeDesk)
     steady = Trial(boot=BootId("b"))
     desk.node.begin(steady, AT)
     assert desk.later(1) == 1
-    desired = store.load_delivered(desk.host).wish
+    desired = store.load_delivered(desk.host).desired
     assert (desired.boot, desired.cordoned, desired.condition) == ("b", False, "Unknown")
     desk.node.begin(steady, AT)
     assert desk.later(HOUR) == 0, "it is told once"

@@ -14,7 +14,7 @@ from trialboot.core.facts import BootId, Unknown
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import State
 from trialboot.daemon.packageruns import JOURNAL, MOST_BYTES, PackageRuns
-from trialboot.host.mending import losses
+from trialboot.host.record_repair import losses
 from trialboot.readers.spool import FOLDER
 from trialboot.writers import store
 

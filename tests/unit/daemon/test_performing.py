@@ -70,7 +70,7 @@ class World:
     default: str = ""
     once: str = ""
     vault: set[str] = field(default_factory=set)
-    wish: DesiredState | None = None
+    desired: DesiredState | None = None
     reboots: list[BootId] = field(default_factory=list)
     effects: int = 0
     power: int = -1
@@ -116,7 +116,7 @@ class World:
 
     def tell(self, desired: DesiredState) -> None:
         self._effect("tell")
-        self.wish = desired
+        self.desired = desired
 
     def reboot(self, why: str) -> None:
         assert why
@@ -139,7 +139,7 @@ class World:
 
     def end(self) -> object:
         """Give everything that outlives a boot, but the count of reboots."""
-        return self.stored(), self.default, self.once, frozenset(self.vault), self.wish
+        return self.stored(), self.default, self.once, frozenset(self.vault), self.desired
 
 
 @dataclass(frozen=True)
@@ -337,9 +337,9 @@ def test_a_loader_that_cannot_be_given_back_holds_up_no_verdict(case: Case) -> N
     world.broken["pin"] = NotGivenBackError("update-grub fails")
     held = case.told(world)
     assert (held.todo, held.trial.pinned) == ((), True), "and no record says otherwise"
-    assert world.wish is not None
-    assert not world.wish.cordoned
-    assert "could not be given back" in world.wish.message
+    assert world.desired is not None
+    assert not world.desired.cordoned
+    assert "could not be given back" in world.desired.message
     world.broken.clear()
     later = advance(held.trial, case.event, case.policy, world)
     assert (later.todo, later.trial.pinned, world.default) == ((), False, "")
@@ -467,5 +467,5 @@ def test_a_reboot_is_decided_on_disk_before_it_is_made() -> None:
     # Who takes it up again checks again that it ends on the known-good.
     assert world.stored().todo == (Secure(GOOD.boot_set), Reboot("verdict worse: gone", NOW))
     assert world.once == ""
-    assert world.wish is not None
-    assert world.wish.cordoned
+    assert world.desired is not None
+    assert world.desired.cordoned

@@ -25,7 +25,7 @@ from trialboot.core.trial.actions import Unpin
 from trialboot.core.words import Level
 from trialboot.loaders.menu_files import boot_sets
 from trialboot.loaders.systemd_boot import SystemdBoot
-from trialboot.workers import pin, release
+from trialboot.workers import pin, uninstall
 from trialboot.writers.vault import bootsets, layout
 
 OLD_ENTRY = f"{MACHINE}-{OLD}.conf"
@@ -128,7 +128,7 @@ def test_variables_are_given_back_while_the_partition_is_not_mounted(tmp_path):
     loader.boot_once(NEW_ENTRY)
     (tmp_path / "boot/efi").rename(tmp_path / "elsewhere")
     (tmp_path / "boot/efi").mkdir()
-    release.work(host.host)
+    uninstall.work(host.host)
     left = {path.name.partition("-")[0] for path in (tmp_path / EFIVARS.lstrip("/")).iterdir()}
     assert left == {"BootOrder", "LoaderInfo", "LoaderFeatures"}
 

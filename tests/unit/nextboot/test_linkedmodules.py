@@ -108,9 +108,9 @@ def test_a_known_good_of_an_earlier_release_is_no_change(made: Node) -> None:
     found = Damaged(at=outlook.taken_at, why=outlook.damage)
     assert step(trial, found, Policy(armed=True)).todo == (Repair(earlier),)
     pin.perform(made.host, AnyLoader(made.host), Repair(earlier), {})
-    mended = made.look()
-    assert rows(mended) == []
-    assert mended.damage == tuple(why for why in outlook.damage if why != bare)
+    repaired = made.look()
+    assert rows(repaired) == []
+    assert repaired.damage == tuple(why for why in outlook.damage if why != bare)
     install(made, "2.15.0")
     assert rows(made.look()) == [(Kind.MODULE_VERSION, "2.13.0", "2.15.0")]
     bootsets.verify(made.host, earlier.fingerprint)

@@ -15,7 +15,7 @@ from trialboot.core.bootset import Fingerprint
 from trialboot.core.candidate import Candidate
 from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.fleet.board import Asked, Entry, Leave
+from trialboot.core.fleet.board import Asked, Entry, Permission
 from trialboot.core.nextboot.change import Change, Kind
 from trialboot.core.nextboot.guest import FOLDER, Guest, Needs, Report
 from trialboot.core.nextboot.rehearsal import LostProgram, Rehearsal
@@ -265,7 +265,7 @@ def test_a_proof_of_a_node_alike_lifts_what_is_compiled_here(host: BootHost) -> 
     (row, _) = read_rehearsed(host.host, WANTED, (ROW,), CANDIDATE).rows
     assert row.risk is Risk.DANGER
     entry = Entry(node="node-b", said=Said.SOUND, at="", candidate=CANDIDATE)
-    leave = Leave(answer=Answer.GO, why="")
-    store.save(host.host, store.ASKED, Asked(at="", leave=leave, entries=(entry,)))
+    permission = Permission(answer=Answer.GO, why="")
+    store.save(host.host, store.ASKED, Asked(at="", permission=permission, entries=(entry,)))
     rows = read_rehearsed(host.host, WANTED, (ROW,), CANDIDATE).rows
     assert {each.risk for each in rows} == {Risk.CAUTION}

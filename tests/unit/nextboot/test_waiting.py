@@ -1,4 +1,4 @@
-"""What waits for a reboot with leave is told as a one-shot, and can never look like a failure."""
+"""What waits for a reboot with permission is reported as a one-shot, never as a failure."""
 
 from dataclasses import replace
 

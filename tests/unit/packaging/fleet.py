@@ -13,7 +13,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from tests.unit.core.verify.samples import boot_set
 from tests.unit.report.test_metrics import AT, OUTLOOK, state
 from trialboot.core.facts import EntryId, ProgramSize, Unknown
-from trialboot.core.fleet.board import Asked, Candidate, Entry, Leave
+from trialboot.core.fleet.board import Asked, Candidate, Entry, Permission
 from trialboot.core.packages.transaction import State, Transaction
 from trialboot.core.protection import Protection
 from trialboot.core.trial.values import Choice, Condemned, Refused, Trial
@@ -93,12 +93,12 @@ def waits_for_fleet(answer: Answer, *, trying_since: str = "") -> dict[str, Any]
     tries = Entry(node="worker-1", said=Said.TRYING, at=trying_since, candidate=candidate)
     asked = Asked(
         at=NOON,
-        leave=Leave(answer=answer, why="w"),
+        permission=Permission(answer=answer, why="w"),
         fingerprint=FAILED.fingerprint,
         candidate=candidate,
         entries=(tries,) if trying_since else (),
     )
-    return node(Phase.ARMED, asked=asked, is_member=True, no_leave="w")
+    return node(Phase.ARMED, asked=asked, is_member=True, no_permission="w")
 
 
 NOON: Final = "2026-01-01T12:00:00Z"

@@ -188,7 +188,7 @@ def test_a_node_that_does_not_say_how_it_went_is_told_after_an_hour(tmp_path: Pa
 def test_a_week_of_waiting_is_told_whatever_is_rebooted_meanwhile(tmp_path: Path) -> None:
     day = 24 * 60
     waits, away = (waits_for_fleet(answer) for answer in (Answer.WAIT, Answer.AWAY))
-    not_asked = node(Phase.ARMED, is_member=True, no_leave="not asked yet")
+    not_asked = node(Phase.ARMED, is_member=True, no_permission="not asked yet")
     waiting = [(5 * day, waits), (15, GONE), (20, not_asked), (3 * day, away)]
     had_its_turn = [(5 * day, waits), (10, waits_for_fleet(Answer.GO)), (3 * day, waits)]
     stories = {"worker-7": waiting, "worker-8": had_its_turn}

@@ -11,7 +11,7 @@ from tests.unit.packaging.scripts import DASH, ROOT, SILENT, run, write_program
 
 PRERM, POSTRM = "debian/trialboot.prerm", "debian/trialboot.postrm"
 SPEC = "packaging/rpm/trialboot.spec"
-RELEASE = "/usr/bin/python3 -I -B -m trialboot.workers.release"
+RELEASE = "/usr/bin/python3 -I -B -m trialboot.workers.uninstall"
 STANDS_THERE = ("/boot/", "/efi/", "/var/lib/trialboot", "/run/systemd/system")
 KEPT = ("boot/trialboot/aa/vmlinuz", "usr/lib/trialboot/kept/aa/firmware/x")
 OURS = "menuentry 'known-good' {\n linux /trialboot/aa/vmlinuz\n}\n"

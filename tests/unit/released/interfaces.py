@@ -42,7 +42,7 @@ from trialboot.core.nextboot.rehearsal import Rehearsal
 from trialboot.core.nextboot.snapshot import BootedSet
 from trialboot.core.packages.change import Package
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.record import stored_name
+from trialboot.core.record import stored_keys, stored_name
 from trialboot.core.trial.drill import Order
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.history import PastBoot
@@ -89,7 +89,7 @@ def collect() -> dict[str, list[str]]:
         "bus": _bus(),
         "metrics": _metrics(),
         "journal": _journal(),
-        "cluster": (node.RECEIPT, node.CONDITION, node.REPORTER),
+        "cluster": (node.OWNERSHIP, node.CONDITION, node.REPORTER),
         "board of the fleet": _board(),
         "units": (path.name for path in (SOURCE / "systemd").iterdir()),
         "installed files": _installed(),
@@ -264,8 +264,8 @@ def _fields_of(kind: Any, place: str = "") -> Iterator[str]:
     kind = getattr(kind, "__supertype__", kind)
     if is_dataclass(kind):
         hints = get_type_hints(kind)
-        for name in (field.name for field in fields(kind)):
-            yield from _fields_of(hints[name], f"{place}.{name}" if place else name)
+        for key, name in stored_keys(kind).items():
+            yield from _fields_of(hints[name], f"{place}.{key}" if place else key)
     elif get_args(kind):
         place = place if get_origin(kind) in {Union, types.UnionType} else f"{place}[]"
         for one in get_args(kind):
@@ -284,7 +284,7 @@ def _schema(kind: Any, seen: frozenset[Any] = frozenset()) -> Iterator[str]:
     if kind in seen:
         return
     hints = get_type_hints(kind)
-    for name, hint in ((field.name, hints[field.name]) for field in fields(kind)):
+    for name, hint in ((key, hints[name]) for key, name in stored_keys(kind).items()):
         yield from (f"{stored_name(kind)}.{name}: {word}" for word in _words(hint))
         yield from _schema(hint, seen | {kind})
 

@@ -79,12 +79,12 @@ def busy() -> dict[str, Any]:
     return state(
         made,
         outlook=outlook(damage=("d",), evidence=("e",), not_seen=("n",), rehearsed="r"),
-        delivered=Delivered(wish=WISH, cordoned=True, foreign=False),
+        delivered=Delivered(desired=WISH, cordoned=True, foreign=False),
         trouble=("t",),
         against_reboot=("r",),
         boot_duration=1.0,
         asked=ASKED,
-        no_leave="n",
+        no_permission="n",
     )
 
 
@@ -97,4 +97,4 @@ def measured() -> dict[str, Any]:
 def armed(why_not: str) -> dict[str, Any]:
     """Give the state of a node whose change waits for the fleet alone."""
     made = trial(Phase.ARMED, candidate=NEW)
-    return state(made, no_leave=why_not, is_member=True, against_reboot=(why_not,))
+    return state(made, no_permission=why_not, is_member=True, against_reboot=(why_not,))

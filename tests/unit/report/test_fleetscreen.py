@@ -7,7 +7,7 @@ import pytest
 
 from tests.unit.core.fleet.samples import FIRMWARE, KERNEL, at, says
 from tests.unit.report.test_state import GOOD_SHOWN, NEW, state, trial
-from trialboot.core.fleet.board import Asked, Candidate, Entry, Leave
+from trialboot.core.fleet.board import Asked, Candidate, Entry, Permission
 from trialboot.core.words import Answer, Phase, Said
 from trialboot.report.fleetscreen import fleet_lines, shown_part
 
@@ -15,7 +15,7 @@ FIRST = "worker-1 tries it first"
 BOTH = Candidate(parts=(KERNEL, FIRMWARE), like="ice")
 ASKED = Asked(
     at=at(7),
-    leave=Leave(answer=Answer.WAIT, why=FIRST),
+    permission=Permission(answer=Answer.WAIT, why=FIRST),
     fingerprint=NEW.boot_set.fingerprint,
     candidate=BOTH,
 )
@@ -28,17 +28,17 @@ def lines(phase: Phase = Phase.ARMED, **view: Any) -> list[str]:
 
 
 def waiting(*entries: Entry, why: str = FIRST) -> list[str]:
-    asked = replace(ASKED, entries=entries, leave=Leave(answer=Answer.WAIT, why=why))
-    return lines(asked=asked, is_member=True, no_leave=why)
+    asked = replace(ASKED, entries=entries, permission=Permission(answer=Answer.WAIT, why=why))
+    return lines(asked=asked, is_member=True, no_permission=why)
 
 
 def test_a_node_that_does_not_know_its_kind_is_of_no_other_one() -> None:
     entries = (says("a", Said.SOUND, like=""), says("b", Said.SOUND, like="mlx5"))
     asked = replace(ASKED, candidate=replace(BOTH, parts=(KERNEL,)), entries=entries)
-    known = lines(asked=asked, is_member=True, no_leave=FIRST)
+    known = lines(asked=asked, is_member=True, no_permission=FIRST)
     assert [line.endswith("another kind of node") for line in known[1:3]] == [False, True]
     unknown = replace(asked, candidate=Candidate(parts=(KERNEL,), like=""))
-    assert "another kind" not in "".join(lines(asked=unknown, is_member=True, no_leave=FIRST))
+    assert "another kind" not in "".join(lines(asked=unknown, is_member=True, no_permission=FIRST))
 
 
 def test_a_large_fleet_has_the_worst_first_and_a_count_of_the_rest() -> None:
@@ -58,12 +58,12 @@ def test_a_large_fleet_has_the_worst_first_and_a_count_of_the_rest() -> None:
             ["This node has no rollout board: it tries no change in observe mode."],
         ),
         ({"is_member": True}, ["The fleet has not been asked in this boot."]),
-        ({"is_member": True, "no_leave": "not asked yet"}, [f"{WAITS}not asked yet."]),
+        ({"is_member": True, "no_permission": "not asked yet"}, [f"{WAITS}not asked yet."]),
         # The last answer was about what was armed before.
         (
             {
                 "is_member": True,
-                "no_leave": "not asked yet",
+                "no_permission": "not asked yet",
                 "asked": replace(ASKED, fingerprint="f" * 64),
             },
             [f"{WAITS}not asked yet."],
@@ -81,8 +81,10 @@ def test_an_older_state_file_has_no_answer() -> None:
 
 
 def test_at_rest_the_last_candidate_is_told() -> None:
-    leave = Leave(answer=Answer.GO, why="no change waits here")
-    asked = replace(ASKED, leave=leave, fingerprint=None, entries=(says("b", Said.SOUND),))
+    permission = Permission(answer=Answer.GO, why="no change waits here")
+    asked = replace(
+        ASKED, permission=permission, fingerprint=None, entries=(says("b", Said.SOUND),)
+    )
     assert lines(Phase.STEADY, asked=asked, is_member=True) == [
         "No change waits here.",
         "Tried here last: kernel 2, firmware ice",
@@ -117,6 +119,6 @@ def test_a_node_that_goes_alone_is_told_by_whose_word() -> None:
 
 
 def test_a_fleet_that_was_not_reached_is_not_silent() -> None:
-    away = replace(ASKED, leave=Leave(answer=Answer.AWAY, why="no route to host"))
-    said = lines(asked=away, is_member=True, no_leave="no route to host")
+    away = replace(ASKED, permission=Permission(answer=Answer.AWAY, why="no route to host"))
+    said = lines(asked=away, is_member=True, no_permission="no route to host")
     assert said[:2] == ["kernel 2, firmware ice", f"{WAITS}no route to host."]

@@ -3,14 +3,14 @@
 from dataclasses import replace
 
 from tests.unit.core.fleet.samples import NEW, at, says
-from trialboot.core.fleet.board import Asked, Leave
+from trialboot.core.fleet.board import Asked, Permission
 from trialboot.core.words import Answer, Said
 from trialboot.report.state import MOST_ENTRIES, fleet_of
 
 FAILED = replace(says("worker-9", Said.WORSE, 3), why="no network")
 ASKED = Asked(
     at=at(7),
-    leave=Leave(answer=Answer.FAILED, why="it failed on worker-9: no network"),
+    permission=Permission(answer=Answer.FAILED, why="it failed on worker-9: no network"),
     fingerprint="f" * 64,
     candidate=NEW,
     entries=(says("worker-1", Said.SOUND), says("worker-2", Said.TRYING), FAILED),

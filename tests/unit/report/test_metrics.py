@@ -69,7 +69,7 @@ FULL: Final = state(
         ),
     ),
     outlook=OUTLOOK,
-    delivered=Delivered(wish=WISH, cordoned=True, foreign=False),
+    delivered=Delivered(desired=WISH, cordoned=True, foreign=False),
     waiting=True,
     trouble=("pin: no room", "node: away"),
     against_reboot=("this boot is on trial",),
@@ -231,7 +231,7 @@ def asked(answer: board.Answer, *, trying_since: str = "") -> dict[str, Any]:
     )
     last = board.Asked(
         at="2026-01-01T02:00:00Z",
-        leave=board.Leave(answer=answer, why="w"),
+        permission=board.Permission(answer=answer, why="w"),
         fingerprint=GOOD.boot_set.fingerprint,
         entries=(tries,) if trying_since else (),
     )

@@ -125,7 +125,7 @@ def view(made: Trial, **other: Any) -> report.View:
         "mode": "armed",
         "trial": made,
         "outlook": outlook(),
-        "wished_cordon": False,
+        "desires_cordon": False,
         "delivered": None,
         "waiting": False,
         "trouble": (),
@@ -154,22 +154,22 @@ STAYS: Final = f"The next boot stays on the known-good {GOOD_SHOWN}"
             "cluster: the API server does not have the state of this boot yet",
         ),
         (
-            {"waiting": True, "delivered": Delivered(wish=WISH, cordoned=True, foreign=False)},
+            {"waiting": True, "delivered": Delivered(desired=WISH, cordoned=True, foreign=False)},
             "cluster: is to uncordon this node; the API server has not accepted it yet",
         ),
         (
             {
-                "delivered": Delivered(wish=WISH, cordoned=True, foreign=True, whose=WHOSE),
+                "delivered": Delivered(desired=WISH, cordoned=True, foreign=True, whose=WHOSE),
                 "node_seen_at": "2026-12-22T12:05:10Z",
             },
             f"cluster: {WHOSE} (seen 12-22 12:05Z)",
         ),
         (
-            {"delivered": Delivered(wish=WISH, cordoned=True, foreign=True)},
+            {"delivered": Delivered(desired=WISH, cordoned=True, foreign=True)},
             "cluster: cordoned by somebody else; left alone",
         ),
         (
-            {"delivered": Delivered(wish=WISH, cordoned=False, foreign=False)},
+            {"delivered": Delivered(desired=WISH, cordoned=False, foreign=False)},
             "cluster: not cordoned",
         ),
     ],
@@ -192,7 +192,7 @@ def test_a_boot_that_cannot_be_identified_earns_no_known_good() -> None:
     )
 
 
-def test_a_worse_network_is_mended_before_a_change_is_tried() -> None:
+def test_a_worse_network_is_repaired_before_a_change_is_tried() -> None:
     judged = Verdict(outcome=Outcome.WORSE, reasons=("testcni.service is inactive",))
     found = state(trial(Phase.ARMED, judged=judged))
     assert screens.status_lines(found)[-1] == (
@@ -369,7 +369,7 @@ def test_next_says_what_is_not_known_and_what_others_say() -> None:
     ]
 
 
-def test_next_of_what_this_host_cannot_try_offers_no_leave() -> None:
+def test_next_of_what_this_host_cannot_try_offers_no_permission() -> None:
     hindered = replace(REFUSED, objections=(), obstacles=("no one-shot reaches it",))
     found = state(trial(Phase.STEADY, refused=hindered))
     assert screens.next_lines(found)[:4] == [
@@ -464,7 +464,7 @@ def test_a_trial_that_cannot_be_armed_yet_is_not_called_the_next_boot() -> None:
 
 def test_why_says_how_long_the_node_was_away_and_who_keeps_it_cordoned() -> None:
     made = trial(Phase.STEADY, story=told("blessed"))
-    free = Delivered(wish=WISH, cordoned=False, foreign=False)
+    free = Delivered(desired=WISH, cordoned=False, foreign=False)
     kept = replace(free, cordoned=True, foreign=True, whose=WHOSE)
     away = "  out of service for 2:30 minutes, from the order to reboot to the uncordon"
     assert story.why_lines(state(made, away=150.0, delivered=free))[-2] == away
@@ -582,7 +582,7 @@ def test_a_state_that_cannot_be_read_says_what_to_do(
 
 
 def test_what_waits_for_the_fleet_is_not_what_boots() -> None:
-    waiting = state(trial(Phase.ARMED, candidate=NEW), no_leave="worker-1 tries it first")
+    waiting = state(trial(Phase.ARMED, candidate=NEW), no_permission="worker-1 tries it first")
     assert waiting["meaning"] == "a change waits until the fleet lets this node try it"
     assert waiting["next"]["held_back"] == "worker-1 tries it first"
     assert waiting["next"]["boots_another"] is False
@@ -595,7 +595,7 @@ def test_a_change_of_the_same_kernel_is_told_from_the_known_good() -> None:
     waiting = state(
         trial(Phase.ARMED, candidate=rebuilt),
         outlook=outlook(wanted=rebuilt),
-        no_leave="worker-1 tries it first.",
+        no_permission="worker-1 tries it first.",
     )
     assert screens.next_lines(waiting)[0] == (
         f"{STAYS}, and the changed boot set waits: worker-1 tries it first."
@@ -611,9 +611,9 @@ def test_a_change_of_the_same_kernel_is_told_from_the_known_good() -> None:
     ],
 )
 def test_who_waits_for_the_fleet_is_told_what_to_do(answer: fleet.Answer, words: str) -> None:
-    leave = fleet.Leave(answer=answer, why="w")
-    asked = fleet.Asked(at=AT, leave=leave, fingerprint=NEW.boot_set.fingerprint)
-    waiting = state(trial(Phase.ARMED, candidate=NEW), no_leave="w", asked=asked)
+    permission = fleet.Permission(answer=answer, why="w")
+    asked = fleet.Asked(at=AT, permission=permission, fingerprint=NEW.boot_set.fingerprint)
+    waiting = state(trial(Phase.ARMED, candidate=NEW), no_permission="w", asked=asked)
     assert screens.status_lines(waiting)[-1].startswith(f"to do: {words}")
 
 

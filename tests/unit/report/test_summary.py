@@ -31,7 +31,7 @@ HALF = HalfDone(name="libc6", architecture="amd64", state="unpacked")
         ),
         (
             trial(Phase.ARMED, judged=SOUND, candidate=NEW),
-            {"no_leave": "worker-1 tries it first", "is_member": True},
+            {"no_permission": "worker-1 tries it first", "is_member": True},
             "; 6.1-new waits",
             FINE,
         ),

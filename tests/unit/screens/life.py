@@ -19,7 +19,7 @@ from tests.unit.scenarios.node import NEW, OLD, Node, furnish
 from trialboot.config import read_config
 from trialboot.core.errors import ConfigError, HostError, TrialbootError, VaultError
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.fleet.armed import armed, candidate_of, why_no_leave
+from trialboot.core.fleet.armed import armed, candidate_of, why_no_permission
 from trialboot.core.fleet.board import Asked, Board, Entry, Membership, Rules
 from trialboot.core.fleet.decision import concerns
 from trialboot.core.fleet.look import find
@@ -97,7 +97,7 @@ class Life(Node):
     )
     """What apt has installed, and in which version."""
     journal: Journal = ()
-    wish: DesiredState | None = None
+    desired: DesiredState | None = None
     board: Board | None = None
 
     def __post_init__(self) -> None:
@@ -191,9 +191,9 @@ class Life(Node):
         self._look()
 
     def go_down(self) -> None:
-        """Do what a reboot does before the machine stops: with leave, it takes what waits."""
+        """Do what a reboot does before the machine stops: with permission, it takes what waits."""
         if asked := self.asked():
-            store.save(self.host, store.LEAVE, asked)
+            store.save(self.host, store.PERMISSION, asked)
             take_turn.work(self.host)
 
     def _clear_one_shot(self) -> None:
@@ -232,7 +232,7 @@ class Life(Node):
         parts = wanted.parts if wanted else ()
         return Asked(
             at=now,
-            leave=find(self.board, member, now=now).leave,
+            permission=find(self.board, member, now=now).permission,
             fingerprint=trial.candidate.boot_set.fingerprint if trial.candidate else None,
             candidate=wanted,
             entries=tuple(entry for entry in self.board.entries if concerns(entry, parts)),
@@ -343,9 +343,11 @@ class Life(Node):
         """Give the state as the daemon has it."""
         trial, todo = self.decision.trial, self.decision.todo
         delivered, asked = None, self.asked()
-        no_leave = why_no_leave(trial, asked, seen=self.board is not None)
-        if self.wish:
-            delivered = store.Delivered(wish=self.wish, cordoned=self.wish.cordoned, foreign=False)
+        no_permission = why_no_permission(trial, asked, seen=self.board is not None)
+        if self.desired:
+            delivered = store.Delivered(
+                desired=self.desired, cordoned=self.desired.cordoned, foreign=False
+            )
         return state_of(
             View(
                 at=self.host.moment(),
@@ -353,7 +355,7 @@ class Life(Node):
                 trial=trial,
                 boot_duration=104.0,
                 outlook=self.outlook,
-                wished_cordon=self.wish is not None and self.wish.cordoned,
+                desires_cordon=self.desired is not None and self.desired.cordoned,
                 delivered=delivered,
                 trouble=self.trouble,
                 against_reboot=against_reboot(
@@ -362,12 +364,12 @@ class Life(Node):
                     package_run="",
                     unfinished=bool(todo),
                     stale=False,
-                    no_leave=no_leave,
+                    no_permission=no_permission,
                 ),
                 transactions=self.journal,
                 asked=asked,
                 is_member=self.board is not None,
-                no_leave=no_leave,
+                no_permission=no_permission,
                 unfinished=bool(todo),
                 being_kept=any(
                     isinstance(action, Keep) and action.boot_set == trial.known_good
@@ -396,12 +398,12 @@ class Life(Node):
         except VaultError as error:
             if any(isinstance(action, Repair) for action in actions):
                 self.trouble += (
-                    f"mending: {self._inside(error)}; tried again with the next snapshot",
+                    f"repairing: {self._inside(error)}; tried again with the next snapshot",
                 )
             raise
 
     def tell(self, desired: DesiredState) -> None:
-        self.wish = desired
+        self.desired = desired
 
     def _inside(self, error: Exception) -> str:
         """Give the words of an error as they are where this folder is the root."""

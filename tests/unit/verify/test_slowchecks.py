@@ -95,7 +95,7 @@ def test_a_service_that_fails_forgets_nothing(tmp_path: Path) -> None:
             NO_PODS,
             Prove(enabled=True),
             "",
-            ("not tried: the active proof, for there is no pod here to connect from",),
+            ("not tried: the active proof, because there is no pod here to connect from",),
         ),
         (replace(NOTHING, untried="no rights"), Prove(), "", ("not tried: pings: no rights",)),
     ],

@@ -39,7 +39,7 @@ from trialboot.core.verify.loadtest import (
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome, Phase
-from trialboot.host import mending
+from trialboot.host import record_repair
 from trialboot.host.door import Host
 from trialboot.host.programs import Ran
 from trialboot.verify import learned as learning
@@ -153,7 +153,7 @@ def test_a_lost_contract_is_compared_with_and_renewed_from_its_copy(
 def test_what_was_forgotten_is_nothing_learned_and_does_not_come_back(host: Host) -> None:
     learning.learn_from(host, judgement(), SEEN)
     assert standalone.contract(host, as_json=False, forget=True) == 0
-    learning.mend_learned(host)
+    learning.repair_learned(host)
     assert learning.newest_contract(host) is None
     with pytest.raises(HostError, match="nothing was learned yet"):
         standalone.contract(host, as_json=False, forget=True)
@@ -169,14 +169,14 @@ def test_a_lost_contract_is_told_with_what_to_do_until_the_operator_forgets_it(
     learning.learn_from(host, judgement(), SEEN)
     for name in ("contracts.json", "copies/contracts.json"):
         (tmp_path / "var/lib/trialboot" / name).write_text("{")
-    learning.mend_learned(host)
-    (told,) = mending.losses(host)
+    learning.repair_learned(host)
+    (told,) = record_repair.losses(host)
     assert "is lost, and there is no copy (/var/lib/trialboot/contracts.json: " in told
     for command in ("bless REASON", "roll-back REASON", "contract --forget"):
         assert f"«trialboot {command}»" in told
     assert learning.learn_from(host, judgement(), SEEN) == learning.newest_contract(host)
     standalone.contract(host, as_json=False, forget=True)
-    assert mending.losses(host) == ()
+    assert record_repair.losses(host) == ()
 
 
 def test_a_disk_that_takes_nothing_leaves_the_copy_to_compare_with(
@@ -185,7 +185,7 @@ def test_a_disk_that_takes_nothing_leaves_the_copy_to_compare_with(
     learned = learning.learn_from(host, judgement(), SEEN)
     (tmp_path / CONTRACTS).unlink()
     (tmp_path / "var/lib/trialboot/.contracts.json.draft").mkdir()
-    learning.mend_learned(host)
+    learning.repair_learned(host)
     assert learning.newest_contract(host) == learned
 
 
@@ -286,7 +286,7 @@ def test_enough_samples_are_remembered_to_span_the_settling_time(
 def test_a_node_that_is_not_ready_teaches_nothing(
     host: Host, *, ready: bool | None, learns: bool
 ) -> None:
-    told = store.Delivered(wish=WISH, cordoned=False, foreign=False, ready=ready)
+    told = store.Delivered(desired=WISH, cordoned=False, foreign=False, ready=ready)
     store.save_delivered(host, told)
     learned = learning.learn_from(host, judgement(), SEEN)
     assert isinstance(learned, Contract) is learns
@@ -594,7 +594,9 @@ def test_a_broken_network_is_never_found_sound_for_the_loss_of_a_record(tmp_path
             for file in damaged:
                 file.write_text("")
             verdict = worked(host)
-            found.append((verdict, mending.losses(host), learning.contracts(host) == learned))
+            found.append(
+                (verdict, record_repair.losses(host), learning.contracts(host) == learned)
+            )
         return found
 
     whole, damaged, lost = watching(tmp_path, flow, WITH_ROUTE)
@@ -666,7 +668,7 @@ def test_a_candidate_needs_an_api_server_that_has_answered(
     def flow(watched: Watched) -> tuple[Judgement, float]:
         host = watched.host
         store.save_decision(host, Decision(trial=Trial(phase=phase)))
-        store.save_delivered(host, store.Delivered(wish=WISH, cordoned=False, foreign=False))
+        store.save_delivered(host, store.Delivered(desired=WISH, cordoned=False, foreign=False))
         silent = ApiServer(address="https://10.1.0.9:6443", answered=False)
         store.save(host, store.API_SERVER, silent)
 

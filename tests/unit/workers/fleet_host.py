@@ -8,7 +8,7 @@ from tests.fakes.kernel_images import kernel_image
 from tests.unit.loaders.host_folder import OLD, SIMPLE, Node, make_node
 from trialboot.core.bootset import BootSet
 from trialboot.core.facts import EntryId
-from trialboot.core.fleet.board import Asked, Leave, Membership, Waiting
+from trialboot.core.fleet.board import Asked, Membership, Permission, Waiting
 from trialboot.core.loaders.menu import KNOWN_GOOD, Resolved, next_entry
 from trialboot.core.trial.actions import Action, BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.values import Choice, Decision, Trial
@@ -21,8 +21,8 @@ from trialboot.writers import store
 
 REBOOT = "  412 reboot.target start waiting\n"
 RELEASES = ("6.1.0-56-amd64", "6.12.117-amd64")
-GO = Leave(answer=Answer.GO, why="this node tries it first", claims=True)
-WAIT = Leave(answer=Answer.WAIT, why="worker-1 tries it first")
+GO = Permission(answer=Answer.GO, why="this node tries it first", claims=True)
+WAIT = Permission(answer=Answer.WAIT, why="worker-1 tries it first")
 
 
 @dataclass
@@ -86,10 +86,14 @@ class ArmedNode:
     def waiting(self) -> object:
         return store.load(self.host, store.WAITING, Waiting)
 
-    def is_told(self, leave: Leave) -> None:
+    def is_told(self, permission: Permission) -> None:
         """Leave an answer for this reboot."""
         fingerprint = self.candidate.boot_set.fingerprint
-        store.save(self.host, store.LEAVE, Asked(at="t", leave=leave, fingerprint=fingerprint))
+        store.save(
+            self.host,
+            store.PERMISSION,
+            Asked(at="t", permission=permission, fingerprint=fingerprint),
+        )
 
 
 def armed_node(root: Path) -> ArmedNode:

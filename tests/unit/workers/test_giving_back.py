@@ -18,7 +18,7 @@ from trialboot.loaders.choice import loader_to_give_back
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.menu_files import read_menu
-from trialboot.workers import pin, release
+from trialboot.workers import pin, uninstall
 from trialboot.writers import store
 
 CFG = "boot/grub/grub.cfg"
@@ -62,7 +62,7 @@ def is_the_hosts_own(root: Path) -> bool:
     return not (has_entry or has_default or (root / "boot/trialboot/known-good.sh").exists())
 
 
-@pytest.mark.parametrize("work", [pin.work, release.work])
+@pytest.mark.parametrize("work", [pin.work, uninstall.work])
 @every_unknown
 def test_the_loader_is_given_back_whatever_the_menu_is(
     tmp_path: Path, path: str, text: str, work: Callable[[Host], None]
@@ -83,7 +83,7 @@ def test_a_removal_leaves_the_one_shot_of_somebody_else(
     values = parse_environment(block.read_bytes())
     assert not isinstance(values, Unknown)
     block.write_bytes(format_environment({**values, "next_entry": "memtest"}))
-    release.work(node.host)
+    uninstall.work(node.host)
     assert is_the_hosts_own(tmp_path)
     assert b"next_entry=memtest\n" in block.read_bytes()
 
@@ -111,7 +111,7 @@ def test_a_loader_that_cannot_be_given_back_is_told_and_given_back_later(tmp_pat
             pin.work(node.host)
         assert KNOWN_GOOD in (tmp_path / CFG).read_text()
     with pytest.raises(LoaderError, match="grub-script-check"):
-        release.work(node.host)
+        uninstall.work(node.host)
     node.mkconfig.refuse = ""
     pin.work(node.host)
     assert is_the_hosts_own(tmp_path)

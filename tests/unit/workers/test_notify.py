@@ -137,7 +137,7 @@ def test_all_together_have_a_limit_and_the_rest_stays(host):
     assert notices.is_any_waiting(host)
 
 
-def test_what_others_can_write_is_not_run_until_that_is_mended(host):
+def test_what_others_can_write_is_not_run_until_that_is_repaired(host):
     program(host, "10-a", 'echo "$2" >>$log')
     path = host.root / "etc/trialboot/notify.d/10-a"
     path.chmod(0o777)

@@ -20,7 +20,7 @@ from trialboot.core.trial import actions as act
 from trialboot.core.trial.values import Choice, Decision, Trial
 from trialboot.core.words import Phase
 from trialboot.nextboot.detail import HashedFiles, read_boot_set
-from trialboot.workers import pin, release, take_turn
+from trialboot.workers import pin, take_turn, uninstall
 from trialboot.writers import store
 from trialboot.writers.vault import bootsets
 
@@ -108,11 +108,11 @@ class Node:
         if job == "change the default":
             self.machine.loader.make_default(self.machine.new)
         if job in {"go", "wait"}:
-            leave = GO if job == "go" else WAIT
-            asked = Asked(at="t", leave=leave, fingerprint=new.fingerprint)
+            permission = GO if job == "go" else WAIT
+            asked = Asked(at="t", permission=permission, fingerprint=new.fingerprint)
             store.save(self.host, store.MEMBERSHIP, Membership(seen=True))
-            store.save(self.host, store.LEAVE, asked)
-        return {"remove": release, "go": take_turn, "wait": take_turn}.get(job, pin)
+            store.save(self.host, store.PERMISSION, asked)
+        return {"remove": uninstall, "go": take_turn, "wait": take_turn}.get(job, pin)
 
     def do(self, job):
         self.decide(job).work(self.host)
@@ -165,7 +165,7 @@ def faults(node, job, what, start, end):
     # Where the kernel does not show a device, that counts as one that has left.
     is_told = "/sys/devices/" in failed or re.search(TOLD, said)
     if job in {"go", "wait"} and boots == NEW and not is_told:
-        yield "boots a candidate that has no leave"
+        yield "boots a candidate that has no permission"
 
 
 def after_all(node, job, end, own):

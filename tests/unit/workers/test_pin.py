@@ -62,7 +62,7 @@ from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import host_path
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.loaders.systemd_boot import SystemdBoot
-from trialboot.workers import pin, release
+from trialboot.workers import pin, uninstall
 from trialboot.writers import contentcache, store
 from trialboot.writers.vault import bootsets, layout, ownfiles, parts
 
@@ -408,7 +408,7 @@ def test_where_they_cannot_be_taken_off_the_packages_trees_are_copied(tmp_path: 
     bootsets.verify(node.host, wanted.boot_set.fingerprint)
 
 
-def test_mending_puts_modules_entry_and_default_back_and_may_be_done_twice(
+def test_repairing_puts_modules_entry_and_default_back_and_may_be_done_twice(
     node: Node, capsys: pytest.CaptureFixture[str]
 ) -> None:
     wanted = keep_with_modules(node)
@@ -529,7 +529,7 @@ def test_that_modules_were_put_back_stays_known_of_a_boot_set_that_is_kept_anew(
     assert not (node.root / TREE).exists()
 
 
-def test_mending_gives_up_the_generation_before_where_room_lacks(
+def test_repairing_gives_up_the_generation_before_where_room_lacks(
     node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     wanted, older = keep_with_modules(node), node.boot_set(NEW)
@@ -554,7 +554,7 @@ def test_where_no_room_can_be_made_what_is_damaged_stays_as_it_is(
     assert (loader.done, kept_files(node, wanted.boot_set)) == ([], left)
 
 
-def test_what_is_damaged_mends_nothing(node: Node) -> None:
+def test_what_is_damaged_repairs_nothing(node: Node) -> None:
     wanted = keep_with_modules(node)
     perform(node, wanted)
     shutil.rmtree(node.root / TREE)
@@ -570,7 +570,7 @@ def test_what_is_damaged_mends_nothing(node: Node) -> None:
     assert not list(node.root.rglob(".*.draft"))
 
 
-def test_entry_and_default_are_mended_even_where_modules_cannot_be(node: Node) -> None:
+def test_entry_and_default_are_repaired_even_where_modules_cannot_be(node: Node) -> None:
     wanted = keep(node)  # as it was kept before modules were
     perform(node, wanted)
     loader = Recorder(node)
@@ -692,8 +692,8 @@ def lose_kernel(node: Node, good: BootSet) -> None:
     (node.root / f"boot/vmlinuz-{OLD_RELEASE}").unlink()
 
 
-def mend(node: Node, trial: Trial) -> str:
-    """Run the worker on a decision to mend; give its trouble."""
+def repair(node: Node, trial: Trial) -> str:
+    """Run the worker on a decision to repair; give its trouble."""
     assert trial.known_good is not None
     store.save_decision(node.host, Decision(trial=trial, todo=(Repair(trial.known_good),)))
     with pytest.raises(VaultError) as trouble:
@@ -708,12 +708,12 @@ def test_a_default_whose_kernel_is_lost_for_good_is_given_back_to_the_host(node:
     assert reached(node) == KNOWN_GOOD
     trial = Trial(known_good=good, pinned=True)
     again = f"until then the boot loader is the host's own again, with «{SIMPLE}»"
-    told = mend(node, trial)
+    told = repair(node, trial)
     assert "has its kernel no more: «trialboot observe», and «trialboot arm»" in told
     assert told.endswith(again)
     for _ in range(2):
         assert (reached(node), Grub(node.host).state().known_good) == (SIMPLE, "")
-        assert again not in mend(node, trial)
+        assert again not in repair(node, trial)
     node.write(f"/boot/vmlinuz-{OLD_RELEASE}", kernel)  # its package was installed again
     node.write(f"/{TREE}/modules.dep", "")
     pin.work(node.host)
@@ -729,7 +729,7 @@ def test_with_a_lost_default_only_the_one_shot_of_a_drill_goes(
     lose_kernel(node, good)
     own = f"gnulinux-advanced-{UUID}>gnulinux-{NEW}-advanced-{UUID}"
     EnvironmentBlock(node.host).set(EntryId(own))
-    assert "host's own again" in mend(node, Trial(known_good=good, pinned=True, drill=drill))
+    assert "host's own again" in repair(node, Trial(known_good=good, pinned=True, drill=drill))
     assert reached(node) == (SIMPLE if drill else own)
 
 
@@ -762,9 +762,9 @@ def test_nothing_is_given_back_while_the_hosts_own_default_is_tried_or_has_faile
 ) -> None:
     good = pinned(node)
     lose_kernel(node, good)
-    assert "host's own again" not in mend(node, Trial(known_good=good, pinned=True, phase=phase))
+    assert "host's own again" not in repair(node, Trial(known_good=good, pinned=True, phase=phase))
     failed = Condemned(fingerprint=good.fingerprint, release="6", why="worse", at="t", reasons=())
-    mend(node, Trial(known_good=good, pinned=True, condemned=(failed,)))
+    repair(node, Trial(known_good=good, pinned=True, condemned=(failed,)))
     assert reached(node) == KNOWN_GOOD
 
 
@@ -772,7 +772,7 @@ def test_a_default_that_is_damaged_and_there_is_left(node: Node) -> None:
     good = pinned(node)
     lose_kernel(node, good)
     node.write(f"/boot/trialboot/{good.fingerprint}/vmlinuz", "damaged")
-    assert "host's own again" not in mend(node, Trial(known_good=good, pinned=True))
+    assert "host's own again" not in repair(node, Trial(known_good=good, pinned=True))
     assert reached(node) == KNOWN_GOOD
 
 
@@ -780,7 +780,7 @@ def test_nothing_is_given_back_to_a_default_that_is_not_on_disk_either(node: Nod
     good = pinned(node)
     lose_kernel(node, good)
     (node.root / f"boot/initrd.img-{NEW}").unlink()
-    told = mend(node, Trial(known_good=good, pinned=True))
+    told = repair(node, Trial(known_good=good, pinned=True))
     assert f"names a file that is gone, and stays: «{SIMPLE}» cannot boot: /initrd.img" in told
     assert reached(node) == KNOWN_GOOD
     node.write(f"/boot/initrd.img-{NEW}", "initrd")
@@ -789,7 +789,7 @@ def test_nothing_is_given_back_to_a_default_that_is_not_on_disk_either(node: Nod
         "host_default='0'", "host_default='1st'"
     )
     node.write("/boot/grub/grub.cfg", menu)
-    assert "digit" in mend(node, Trial(known_good=good, pinned=True))
+    assert "digit" in repair(node, Trial(known_good=good, pinned=True))
     assert reached(node) == KNOWN_GOOD
 
 
@@ -997,20 +997,20 @@ def test_removing_the_package_gives_autoremove_back_even_where_the_loader_refuse
     grubenv.rename(node.root / "elsewhere")
     grubenv.symlink_to(node.root / "elsewhere")
     with pytest.raises(LoaderError, match="is a link"):
-        release.work(node.host)
+        uninstall.work(node.host)
     assert not (node.root / PROTECTED).exists()
 
 
 def test_removing_the_package_from_a_host_that_was_never_armed_says_nothing(node: Node) -> None:
     node.write("/boot/grub/grub.cfg", "no menu at all {")
-    release.work(node.host)
+    uninstall.work(node.host)
 
 
 def test_removing_the_package_gives_the_loader_back(node: Node) -> None:
     wanted = keep(node)
     work(node, wanted, PinKnownGood(wanted.boot_set), BootOnce(EntryId(OLD)))
     for _ in range(2):
-        release.work(node.host)
+        uninstall.work(node.host)
         assert reached(node) == SIMPLE
         assert Grub(node.host).state().known_good == ""
 
@@ -1024,7 +1024,7 @@ def test_a_package_that_is_installed_again_begins_with_the_known_good(node: Node
     rest = Tell(WISH)
     store.save_decision(node.host, Decision(trial=trial, todo=(rest,)))
     for _ in range(2):
-        release.work(node.host)
+        uninstall.work(node.host)
         assert reached(node) == SIMPLE
     assert store.read_decision(node.host) == Decision(
         trial=trial, todo=(Repair(wanted.boot_set), rest)
@@ -1036,7 +1036,7 @@ def test_a_package_that_is_installed_again_begins_with_the_known_good(node: Node
 def test_a_record_without_a_pinned_known_good_stays_as_it_is(node: Node) -> None:
     record = Decision(trial=Trial(known_good=keep(node).boot_set))
     store.save_decision(node.host, record)
-    release.work(node.host)
+    uninstall.work(node.host)
     assert store.read_decision(node.host) == record
 
 
@@ -1045,7 +1045,7 @@ def test_removing_the_package_leaves_somebodys_one_shot(node: Node) -> None:
     work(node, wanted, PinKnownGood(wanted.boot_set))
     decide(node)
     Grub(node.host).boot_once(EntryId(OLD))  # as grub-reboot does
-    release.work(node.host)
+    uninstall.work(node.host)
     assert reached(node) == OLD
     assert Grub(node.host).state().known_good == ""
 
@@ -1056,7 +1056,7 @@ def test_removing_the_package_gives_other_loaders_back_too(
 ) -> None:
     host = make(tmp_path).host
     before = {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()}
-    release.work(host)
+    uninstall.work(host)
     after = {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()}
     assert after == before
     assert menu_of(host).known_good == ""

@@ -16,7 +16,7 @@ from trialboot.workers import late_start, standstill
 
 REBOOT = "systemctl --force reboot"
 START_ANYWAY = "systemctl start --no-block --job-mode=ignore-dependencies trialbootd.service"
-LEAVE = "systemctl start --no-block trialboot-standstill.service"
+PERMISSION = "systemctl start --no-block trialboot-standstill.service"
 
 
 @dataclass
@@ -258,7 +258,7 @@ def test_else_nothing_is_done_early_in_a_boot(
 @pytest.mark.parametrize("base", ["active", "inactive"])
 def test_a_boot_that_never_ends_stands_still(standing: Standing, base: str) -> None:
     standing.node.write("/proc/uptime", "1801.00 1.00\n")
-    assert late(standing, daemon="failed", base=base, finished="0") == [LEAVE]
+    assert late(standing, daemon="failed", base=base, finished="0") == [PERMISSION]
 
 
 @pytest.mark.parametrize("finished", ["123", ""])

@@ -1,4 +1,4 @@
-"""What GRUB boots after a reboot: the candidate if it has leave, else the known-good."""
+"""What GRUB boots after a reboot: the candidate if it has permission, else the known-good."""
 
 from dataclasses import replace
 
@@ -39,7 +39,7 @@ def test_with_leave_the_candidate_boots_once_and_waits_no_more(node, capsys):
     assert (node.boots(), node.waiting()) == (SIMPLE, None)
     said = capsys.readouterr().out
     assert said == "trialboot: this reboot tries 6.12.117-amd64: this node tries it first\n"
-    assert not node.host.exists(store.LEAVE), "it is for one reboot"
+    assert not node.host.exists(store.PERMISSION), "it is for one reboot"
 
 
 def test_without_leave_the_known_good_boots_and_the_console_says_why(node, capsys):
@@ -50,7 +50,7 @@ def test_without_leave_the_known_good_boots_and_the_console_says_why(node, capsy
     assert capsys.readouterr().out == f"{IDLE}worker-1 tries it first\n"
 
 
-def test_whoever_did_not_ask_has_no_leave(node, capsys):
+def test_whoever_did_not_ask_has_no_permission(node, capsys):
     take_turn.work(node.host)
     assert node.boots() == KNOWN_GOOD
     assert "the next boot is the known-good" in capsys.readouterr().out
@@ -91,12 +91,12 @@ def test_it_waits_even_where_the_disk_cannot_say_so(tmp_path):
 
 def test_what_somebody_else_boots_once_is_never_touched(node, capsys):
     EnvironmentBlock(node.host).set(EntryId(OLD))
-    for leave in (GO, WAIT):
-        node.is_told(leave)
+    for permission in (GO, WAIT):
+        node.is_told(permission)
         take_turn.work(node.host)
         assert node.boots() == OLD
         assert isinstance(node.waiting(), Waiting)
-        assert "by somebody's wish, and 6.12.117-amd64 waits" in capsys.readouterr().out
+        assert "as somebody has set it, and 6.12.117-amd64 waits" in capsys.readouterr().out
 
 
 def test_files_that_packages_have_changed_since_are_not_what_has_leave(node, capsys):
@@ -180,27 +180,27 @@ def test_one_that_cannot_stop_waiting_is_not_tried(node):
 
 
 @pytest.mark.parametrize("seen", [True, False])
-@pytest.mark.parametrize("leave", [GO, WAIT])
-def test_after_a_power_cut_it_waits_or_boots_and_is_never_lost(tmp_path, seen, leave):
+@pytest.mark.parametrize("permission", [GO, WAIT])
+def test_after_a_power_cut_it_waits_or_boots_and_is_never_lost(tmp_path, seen, permission):
     node = armed_node(tmp_path)
     trial = node.arm(seen=seen)
     fingerprint = node.candidate.boot_set.fingerprint
     claim = None
-    if leave is GO:  # both are stored before the answer
+    if permission is GO:  # both are stored before the answer
         store.save(
             node.host, store.WAITING, Waiting(entry=EntryId(SIMPLE), fingerprint=fingerprint)
         )
         candidate = Candidate(parts=("kernel",), like="")
         claim = Claim(fingerprint=fingerprint, candidate=candidate, at="t")
     store.save(node.host, store.MEMBERSHIP, Membership(seen=True, claim=claim))
-    node.is_told(leave)
+    node.is_told(permission)
     for cut in range(40):
         if not _is_cut(node, cut):
             break
         assert node.boots() in {KNOWN_GOOD, SIMPLE}
         assert is_waiting(node.host, trial) or node.boots() == SIMPLE
-        node.is_told(leave)
-    assert node.boots() == (SIMPLE if leave is GO else KNOWN_GOOD)
+        node.is_told(permission)
+    assert node.boots() == (SIMPLE if permission is GO else KNOWN_GOOD)
 
 
 def _is_cut(node, effects):

@@ -51,14 +51,14 @@ def test_protecting_twice_writes_once(host: Host) -> None:
 def test_a_host_without_apt_is_left_alone(tmp_path: Path) -> None:
     host = Host(root=tmp_path)
     aptprotection.protect(host, RELEASE)
-    aptprotection.release(host)
+    aptprotection.unprotect(host)
     assert list(tmp_path.iterdir()) == []
 
 
 def test_releasing_takes_the_file_away_and_may_be_done_twice(host: Host) -> None:
     aptprotection.protect(host, RELEASE)
     for _ in range(2):
-        aptprotection.release(host)
+        aptprotection.unprotect(host)
         assert list((host.root / FILE).parent.iterdir()) == []
 
 
@@ -82,7 +82,7 @@ def test_a_folder_that_takes_no_file_is_told(host: Host) -> None:
     with pytest.raises(HostError, match="02trialboot-known-good"):
         aptprotection.protect(host, RELEASE)
     with pytest.raises(HostError, match="02trialboot-known-good"):
-        aptprotection.release(host)
+        aptprotection.unprotect(host)
 
 
 @pytest.mark.parametrize("effects", range(5))
@@ -172,7 +172,7 @@ def test_autoremove_takes_the_known_good_only_where_it_is_not_protected(host: Ho
         f"linux-image-{RELEASE}",
         f"linux-modules-extra-{RELEASE}",
     }
-    aptprotection.release(host)
+    aptprotection.unprotect(host)
     assert removable(host.root) == doomed
 
 

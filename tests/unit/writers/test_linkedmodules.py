@@ -219,7 +219,7 @@ def test_what_is_not_kept_gets_nothing(host: Host, earlier: BootSet) -> None:
 
 
 @pytest.mark.parametrize("effects", range(8))
-def test_a_power_cut_while_a_module_is_added_is_mended(
+def test_a_power_cut_while_a_module_is_added_is_repaired(
     host: Host, earlier: BootSet, effects: int
 ) -> None:
     with suppress(PowerCutError), power_for(effects, host.node.root):

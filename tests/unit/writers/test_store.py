@@ -52,7 +52,7 @@ def notice(key: str, message: str = "told") -> Notice:
 
 
 def delivered(desired: DesiredState, *keys: str) -> Delivered:
-    return Delivered(wish=desired, cordoned=True, foreign=False, notices=keys)
+    return Delivered(desired=desired, cordoned=True, foreign=False, notices=keys)
 
 
 FULL: Final = Decision(
@@ -327,7 +327,7 @@ def test_a_full_disk_leaves_the_old_record_whole(host: Host, room: int) -> None:
 
 def test_a_refused_record_says_that_nothing_was_done(host: Host) -> None:
     (host.root / "var").write_text("not a folder", encoding="utf-8")
-    with pytest.raises(StoreError, match="nothing was decided or done: make room or mend"):
+    with pytest.raises(StoreError, match="nothing was decided or done: make room or repair"):
         store.save_decision(host, FULL)
 
 
@@ -382,7 +382,7 @@ def test_what_was_taken_of_an_undelivered_wish_is_remembered(host: Host) -> None
     assert not store.is_delivered(host)
     found = store.load_delivered(host)
     assert isinstance(found, Delivered)
-    assert found.wish == old
+    assert found.desired == old
 
 
 def test_an_unreadable_delivery_delivers_again_instead_of_losing(host: Host) -> None:

@@ -207,7 +207,7 @@ def overwrite(path: Path) -> None:
         ("usr/lib/trialboot/kept/{}/firmware/nic/fw.bin", Path.unlink, "firmware tree"),
     ],
 )
-def test_damage_is_found_and_mended(
+def test_damage_is_found_and_repaired(
     node: Node, name: str, damage: Callable[[Path], None], why: str
 ) -> None:
     fingerprint = kept(node)
@@ -768,7 +768,7 @@ def test_a_kernel_that_cannot_be_named_keeps_everything(node: Node) -> None:
 
 @pytest.mark.parametrize("effects", range(25))
 @pytest.mark.parametrize("remove", ["purge", "remove"])
-def test_a_power_cut_while_they_are_put_back_is_mended_the_next_time(
+def test_a_power_cut_while_they_are_put_back_is_repaired_the_next_time(
     node: Node, effects: int, remove: str
 ) -> None:
     boot_set, _ = kept_with_modules(node)

@@ -129,7 +129,7 @@ def test_keeping_anew_what_was_damaged(tmp_path: Path) -> None:
             keep(made)
             (node.root / "boot/trialboot" / boot_set.fingerprint / "initrd-2.img").unlink()
             keep(made)
-        # Damaged by this very test, it may still be so: never silently, and it is mended.
+        # Damaged by this very test, it may still be so: never silently, and it is repaired.
         keep(made)
         assert_whole(node)
 
@@ -148,7 +148,7 @@ def spoil_kernel(node: Node, good: BootSet) -> None:
 
 @pytest.mark.parametrize("spoil", [spoil_firmware, spoil_kernel])
 @pytest.mark.parametrize("by_copies", [False, True])
-def test_mending_leaves_all_that_the_menu_boots_on_disk_at_every_instant(
+def test_repairing_leaves_all_that_the_menu_boots_on_disk_at_every_instant(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     spoil: Callable[[Node, BootSet], None],
@@ -166,7 +166,7 @@ def test_mending_leaves_all_that_the_menu_boots_on_disk_at_every_instant(
         if cut.happened:
             assert_default_is_on_disk(node, grub)
             pin.perform(node.host, grub, Repair(good), {})
-        assert_mended(node, grub, good)
+        assert_repaired(node, grub, good)
 
 
 def test_what_a_power_cut_left_beside_the_kept_files_goes_with_the_damage(tmp_path: Path) -> None:
@@ -188,7 +188,7 @@ def assert_default_is_on_disk(node: Node, grub: Grub) -> None:
         assert isinstance(host_path(node.host, file), str), file
 
 
-def test_mending_loses_nothing_that_is_in_the_vault_alone(tmp_path: Path) -> None:
+def test_repairing_loses_nothing_that_is_in_the_vault_alone(tmp_path: Path) -> None:
     """The kernel is the host's, the initrds are kept and nowhere else."""
     for cut in every_cut(tmp_path):
         node, good, sources, grub = make_pinned(cut.root)
@@ -199,10 +199,10 @@ def test_mending_loses_nothing_that_is_in_the_vault_alone(tmp_path: Path) -> Non
             pin.perform(node.host, grub, Repair(good), {})
         if cut.happened:
             pin.perform(node.host, grub, Repair(good), {})
-        assert_mended(node, grub, good)
+        assert_repaired(node, grub, good)
 
 
-def assert_mended(node: Node, grub: Grub, good: BootSet) -> None:
+def assert_repaired(node: Node, grub: Grub, good: BootSet) -> None:
     assert bootsets.kept(node.host) == (good.fingerprint,)
     assert grub.state().known_good == good.fingerprint
     assert_whole(node)

@@ -175,7 +175,7 @@ class Examined:
     unread_running: str = ""
     """Why the boot set that runs is not known, and so cannot be kept; empty if it is."""
     unread_wanted: str = ""
-    """The same of the boot set that the host itself would boot next."""
+    """Why the boot set that the host itself would boot next is not known; empty if it is."""
     running: str | Unknown
     """Command line of the kernel that runs."""
     following: str | Unknown

@@ -4,7 +4,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.fleet.board import Asked, Candidate, Membership, Waiting
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice, Decision, Trial, needs_no_leave
+from trialboot.core.trial.values import Choice, Decision, Trial, needs_no_permission
 from trialboot.core.words import Phase, shown
 
 
@@ -31,10 +31,10 @@ def armed_since(trial: Trial) -> Timestamp:
 def still_waits(
     trial: Trial, waiting: Waiting | Unknown | None, membership: Membership, *, asks: bool
 ) -> bool:
-    """Return whether the armed candidate waits for a reboot with leave.
+    """Return whether the armed candidate waits for a reboot with permission.
 
-    It also does if its record is lost, as long as this node asks others and never had leave for
-    it: then no reboot can have tried it, and it must not be condemned for that. Nor can one have
+    It also does if its record is lost, as long as this node asks others and never had permission
+    for it: then no reboot can have tried it, and it must not fail for that. Nor can one have
     if the record is damaged: it is deleted when the boot loader gets the one-shot.
     """
     if trial.phase is not Phase.ARMED or trial.candidate is None:
@@ -50,17 +50,17 @@ def armed(trial: Trial) -> Choice | None:
     return trial.candidate if trial.phase is Phase.ARMED else None
 
 
-def why_no_leave(trial: Trial, asked: Asked | None, *, seen: bool) -> str:
+def why_no_permission(trial: Trial, asked: Asked | None, *, seen: bool) -> str:
     """Return why a reboot would not try the armed candidate; empty if it would, or none is armed.
 
     `seen`: this node knows a board, so that no answer is a no.
     """
     candidate = armed(trial)
-    if candidate is None or not seen or needs_no_leave(trial):
+    if candidate is None or not seen or needs_no_permission(trial):
         return ""
     if asked is None or not is_answered(candidate, asked):
         return "the fleet has not been asked yet whether it may be tried"
-    return "" if asked.leave.is_given else asked.leave.why
+    return "" if asked.permission.is_given else asked.permission.why
 
 
 def is_answered(candidate: Choice, asked: Asked | None) -> bool:

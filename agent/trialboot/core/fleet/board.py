@@ -7,7 +7,7 @@ tries a candidate or has a result.
 from __future__ import annotations  # Python 3.10 resolves no name in quotes within tuple[...]
 
 from dataclasses import replace
-from typing import Final
+from typing import ClassVar, Final
 
 from trialboot.core.bootset import Fingerprint
 from trialboot.core.candidate import Candidate as Candidate  # noqa: PLC0414  one place for all types
@@ -18,7 +18,7 @@ from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.words import Answer, Said
 
 ENOUGH: Final = 16
-"""So many proofs let all others go at once, without an entry of their own."""
+"""So many successes let all others go at once, without an entry of their own."""
 
 
 class Gate(Word):
@@ -63,7 +63,7 @@ class Rules:
     gate: Gate | Unknown = Gate.ASKS
     """Nobody goes while it is not known."""
     soak: float = 1800.0
-    """Seconds for which a fresh proof still counts as trying."""
+    """Seconds for which a fresh success still counts as trying."""
     failures: int = 1
     """So many failures stop what `ENOUGH` nodes have proven; one stops anything else."""
 
@@ -101,8 +101,10 @@ class Board:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Leave:
+class Permission:
     """The answer, with its reason in one sentence."""
+
+    STORED_AS: ClassVar[str] = "Leave"
 
     answer: Answer
     why: str
@@ -120,7 +122,7 @@ class Leave:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Claim:
-    """The candidate for which this node had leave last: what it has to report on."""
+    """The candidate for which this node had permission last: what it has to report on."""
 
     fingerprint: Fingerprint
     candidate: Candidate
@@ -141,7 +143,7 @@ class Membership:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Waiting:
-    """A one-shot that waits for a reboot with leave. Until then the boot loader has none."""
+    """A one-shot that waits for a reboot with permission. Until then the boot loader has none."""
 
     entry: EntryId
     fingerprint: Fingerprint
@@ -151,8 +153,10 @@ class Waiting:
 class Asked:
     """The last answer, for people and metrics."""
 
+    STORED_KEYS: ClassVar = {"permission": "leave"}
+
     at: Timestamp
-    leave: Leave
+    permission: Permission
     fingerprint: Fingerprint | None = None
     """The candidate that was asked for; None if nothing waits."""
     candidate: Candidate | None = None

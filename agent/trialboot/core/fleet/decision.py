@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.fleet.board import ENOUGH, Board, Candidate, Entry, Gate, Leave, Rules
+from trialboot.core.fleet.board import ENOUGH, Board, Candidate, Entry, Gate, Permission, Rules
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_since
 from trialboot.core.words import Answer, Said
 
@@ -25,59 +25,59 @@ def ask(  # noqa: PLR0911  a table: the first row that fits is the answer
     late: float = 0.0,
     since: Timestamp = NEVER,
     calls: bool = False,
-) -> Leave:
+) -> Permission:
     """Answer whether a node may try its candidate, with the reason.
 
     `late`: it follows others by so many seconds. If nobody has proven the same in that time after
     `since`, when the candidate was armed here, it does not wait for them any longer.
     `calls`: it asks whether to call for a reboot, and lets nodes go first that did so before.
     """
-    if leave := _answer_of_gate(board.rules.gate):
-        return leave
+    if permission := _answer_of_gate(board.rules.gate):
+        return permission
     own = (e for e in board.said_by(node) if e.candidate.parts == candidate.parts)
     if failed := next((each for each in own if each.said is Said.WORSE), None):
         return _failed(f"{_failure(failed, 'this node')}; «trialboot retry» forgives it")
     others = [e for e in board.said_by_others(node) if concerns(e, candidate.parts)]
-    proofs = proofs_of(board, node, candidate, now)
-    old = [proof for proof in proofs if seconds_since(proof.at, now) >= late]
-    proven = [proof for proof in old if proof.candidate.like == candidate.like]
+    successes = successes_of(board, node, candidate, now)
+    old = [success for success in successes if seconds_since(success.at, now) >= late]
+    proven = [success for success in old if success.candidate.like == candidate.like]
     failures = [e for e in others if _holds_back(e, candidate, proven)]
     failed_on, alike = count_nodes(failures), count_nodes(proven)
     if failed_on >= (board.rules.failures if alike >= ENOUGH else 1):
         more = f", and on {failed_on - 1} more" if failed_on > 1 else ""
         return _failed(f"{_failure(failures[0], failures[0].node)}{more}")
     if alike >= ENOUGH:
-        return Leave(answer=Answer.GO, why=f"proven by {alike} nodes like this one")
+        return Permission(answer=Answer.GO, why=f"proven by {alike} nodes like this one")
     if late and not old and seconds_since(since, now) < late:
-        return _wait("this node follows others (fleet.late_seconds), and no proof is old enough")
+        return _wait("this node follows others (fleet.late_seconds), and no success is old enough")
     settled = [e for e in others if is_settled(e, board.rules, now)]
     busy = [e for e in others if _is_busy(e, board, now, calls=calls)]
     if first := _first_of(busy, settled, candidate, proven):
         return _wait(_turn_of(first))
     why = "this node tries it first"
-    if proofs:
-        why = f"proven by {count_nodes(proofs)}: this node is next"
-    return Leave(answer=Answer.GO, why=why, claims=True)
+    if successes:
+        why = f"proven by {count_nodes(successes)}: this node is next"
+    return Permission(answer=Answer.GO, why=why, claims=True)
 
 
-def overruled(leave: Leave) -> Leave:
-    """Return the answer for a node that the operator lets go alone: leave in any case.
+def overruled(permission: Permission) -> Permission:
+    """Return the answer for a node that the operator lets go alone: permission in any case.
 
     Where others said no, they learn that this node tries it.
     """
-    if leave.is_given:
-        return leave
-    why = f"by the operator's word, although {leave.why}"
-    return Leave(answer=Answer.GO, why=why, claims=True)
+    if permission.is_given:
+        return permission
+    why = f"by the operator's word, although {permission.why}"
+    return Permission(answer=Answer.GO, why=why, claims=True)
 
 
 def is_proven_enough(board: Board, node: str, candidate: Candidate, now: Timestamp) -> bool:
     """Return whether so many nodes like this one have proven a candidate that all may go."""
-    proofs = proofs_of(board, node, candidate, now)
-    return count_nodes(p for p in proofs if p.candidate.like == candidate.like) >= ENOUGH
+    successes = successes_of(board, node, candidate, now)
+    return count_nodes(p for p in successes if p.candidate.like == candidate.like) >= ENOUGH
 
 
-def proofs_of(board: Board, node: str, candidate: Candidate, now: Timestamp) -> list[Entry]:
+def successes_of(board: Board, node: str, candidate: Candidate, now: Timestamp) -> list[Entry]:
     """Return what others say who have proven all that a candidate changes, for the soak."""
     return [
         entry
@@ -96,24 +96,24 @@ def count_nodes(entries: Iterable[Entry]) -> int:
     return len({entry.node for entry in entries})
 
 
-def _answer_of_gate(gate: Gate | Unknown) -> Leave | None:
+def _answer_of_gate(gate: Gate | Unknown) -> Permission | None:
     match gate:
         case Unknown():
             return _wait(f"the gate of the fleet is not known: {gate.why}")
         case Gate.CLOSED:
             return _wait("the gate of the fleet is closed")
         case Gate.OPEN:
-            return Leave(answer=Answer.GO, why="the gate of the fleet is open")
+            return Permission(answer=Answer.GO, why="the gate of the fleet is open")
         case Gate.ASKS:
             return None
 
 
-def _wait(why: str) -> Leave:
-    return Leave(answer=Answer.WAIT, why=why)
+def _wait(why: str) -> Permission:
+    return Permission(answer=Answer.WAIT, why=why)
 
 
-def _failed(why: str) -> Leave:
-    return Leave(answer=Answer.FAILED, why=why)
+def _failed(why: str) -> Permission:
+    return Permission(answer=Answer.FAILED, why=why)
 
 
 # --- what an entry means for a candidate --------------------------------------------------------
@@ -133,7 +133,7 @@ def _is_alike(entry: Entry, candidate: Candidate) -> bool:
 def _holds_back(entry: Entry, candidate: Candidate, proven: Sequence[Entry]) -> bool:
     """Return whether an entry is a failure that counts here.
 
-    A proof by a node like this one outweighs what another cohort says, and each rehearsal.
+    A success of a node like this one outweighs what another cohort says, and each rehearsal.
     """
     if entry.unless and {*entry.unless} <= {*candidate.parts}:
         return False
@@ -143,7 +143,7 @@ def _holds_back(entry: Entry, candidate: Candidate, proven: Sequence[Entry]) -> 
 
 
 def is_settled(entry: Entry, rules: Rules, now: Timestamp) -> bool:
-    """Return whether an entry is a proof that has lasted."""
+    """Return whether an entry is a success that has lasted."""
     return entry.said is Said.SOUND and seconds_since(entry.at, now) >= rules.soak
 
 

@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.fleet.board import Leave
+from trialboot.core.fleet.board import Permission
 from trialboot.core.regex import regex
 from trialboot.core.words import Answer
 
@@ -34,7 +34,7 @@ class LockServer:
     """Where a FleetLock server answers."""
 
     is_secure: bool
-    """HTTPS; without it anybody on the way can give leave."""
+    """HTTPS; without it anybody on the way can give permission."""
     address: str
     port: int
     path: str = ""
@@ -89,13 +89,13 @@ def request_body(group: str, node: str) -> bytes:
     return json.dumps({"client_params": {"id": node, "group": group}}).encode()
 
 
-def parse_leave(status: int, raw: bytes) -> Leave:
+def parse_permission(status: int, raw: bytes) -> Permission:
     """Parse the answer to the question before a reboot. Only 200 is a yes."""
     if status == _OK:
-        return Leave(answer=Answer.GO, why="the FleetLock server gave this node a slot")
+        return Permission(answer=Answer.GO, why="the FleetLock server gave this node a slot")
     if words := _parse_refusal(raw):
-        return Leave(answer=Answer.WAIT, why=f"the FleetLock server gives no slot: {words}")
-    return Leave(answer=Answer.AWAY, why=f"no FleetLock server: {_strange(status)}")
+        return Permission(answer=Answer.WAIT, why=f"the FleetLock server gives no slot: {words}")
+    return Permission(answer=Answer.AWAY, why=f"no FleetLock server: {_strange(status)}")
 
 
 def why_kept(status: int, raw: bytes) -> str:

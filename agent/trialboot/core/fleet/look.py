@@ -10,7 +10,7 @@ from functools import partial
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.fleet.armed import armed
-from trialboot.core.fleet.board import Board, Candidate, Claim, Entry, Leave, Rules
+from trialboot.core.fleet.board import Board, Candidate, Claim, Entry, Permission, Rules
 from trialboot.core.fleet.decision import ask
 from trialboot.core.fleet.own_entry import ThisNode, joined, own_entry
 from trialboot.core.timestamp import Timestamp
@@ -24,7 +24,7 @@ class LookResult:
 
     entry: Entry | None
     """What this node has to say. It is written before anything else is done."""
-    leave: Leave
+    permission: Permission
     calls: bool = False
     """As in `Looked`."""
 
@@ -51,12 +51,14 @@ def find(board: Board, this: ThisNode, *, now: Timestamp) -> LookResult:
     """Return what a node has to say, and whether a reboot would try its candidate."""
     node, wanted, entry = this.node, this.wanted, own_entry(board, this, now=now)
     if armed(this.trial) is None:
-        return LookResult(entry=entry, leave=Leave(answer=Answer.GO, why="no change waits here"))
+        return LookResult(
+            entry=entry, permission=Permission(answer=Answer.GO, why="no change waits here")
+        )
     if isinstance(wanted, Unknown):
-        return LookResult(entry=entry, leave=Leave(answer=Answer.WAIT, why=wanted.why))
+        return LookResult(entry=entry, permission=Permission(answer=Answer.WAIT, why=wanted.why))
     settled = board.with_entry(node, entry)  # what was taken back speaks against nothing
     may = partial(ask, settled, node, wanted, now=now, late=this.late, since=this.since)
-    result = LookResult(entry=entry, leave=may())
+    result = LookResult(entry=entry, permission=may())
     # Nobody has rebooted this node in time: first others may call now.
     had_its_turn = _call_in(board.entry_of(node)) != _call_in(entry)
     if not this.must_call or had_its_turn or not (turn := may(calls=True)).is_given:
@@ -97,7 +99,7 @@ def remember(
 
 
 def _since(claim: Claim, said: Entry, written: Sequence[Entry]) -> Entry:
-    """Return a proof that was never written with the time of its leave: its soak began then."""
+    """Date a success that was never written by its permission: its soak began then."""
     is_new = said.said is Said.SOUND and said not in written
     return replace(said, at=claim.at) if is_new else said
 

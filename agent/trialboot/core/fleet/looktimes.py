@@ -41,7 +41,7 @@ class Remembered:
 
 
 def share_of(identity: str) -> float:
-    """Return a number from 0 to 1 for a node: its part of the day, for not all look at once."""
+    """Return a node's part of the day, from 0 to 1, so that not all look at once."""
     digits = sha256(identity.encode("utf-8", "replace"))[:8]
     return int(digits, 16) / 0x1_0000_0000
 
@@ -60,7 +60,7 @@ def until_look(known: Remembered, *, now: Timestamp) -> float:
         return 0.0
     if candidate is None or not membership.seen:
         return _until_own_time(membership.looked_at, now, known.share)
-    has_failed = known.asked is not None and known.asked.leave.answer is Answer.FAILED
+    has_failed = known.asked is not None and known.asked.permission.answer is Answer.FAILED
     pause = RARELY if has_failed else SOON
     age = seconds_since(membership.looked_at, now)
     # A look that seems to come much later was stamped by a clock that was ahead.

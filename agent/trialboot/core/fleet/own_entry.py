@@ -1,7 +1,7 @@
 """Decides what this node's entry on the board has to be: a function of its trial.
 
 Beside the news stands what still holds of earlier words: failures hold until the operator takes
-them back. The board has room for the newest of them first, and for proofs last.
+them back. The board has room for the newest of them first, and for successes last.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -23,7 +23,7 @@ from trialboot.core.words import Outcome, Phase, Said, shown
 LEAVE_LASTS: Final = 600.0
 """Seconds from a leave to the boot that it is for. After that the reboot was called off."""
 CROWDED: Final = 450_000
-"""Bytes of a board. On a larger one, nodes remember no proofs."""
+"""Bytes of a board. On a larger one, nodes remember no successes."""
 
 _ORDER: Final = (Said.TRYING, Said.WORSE, Said.REFUSED, Said.NEXT, Said.SOUND)
 """What comes first is all that releases up to 0.2.0 read: whom to wait for, then what failed."""
@@ -35,7 +35,7 @@ class ThisNode:
 
     node: str
     trial: Trial
-    """It has to know of the boot that runs: else it may take a failure for an unused leave."""
+    """It has to know of the boot that runs, or a failure may look like an unused permission."""
     claim: Claim | None
     wanted: Candidate | Unknown = Unknown("nothing is armed")
     """What the armed candidate changes. While it waits, no failure is held against it."""
@@ -68,7 +68,7 @@ def own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | None:
 
 
 def trying(board: Board, this: ThisNode, claim: Claim) -> Entry | None:
-    """Return what a node says that has leave for a candidate, beside what it has to say already.
+    """Return a node's entry once it has permission for a candidate, with all that it had.
 
     How its last claim ended may not be on the board yet.
     """
@@ -109,7 +109,7 @@ def _called(said: Iterable[Entry], trial: Trial, now: Timestamp) -> Entry | None
 def _result(
     board: Board, said: Iterable[Entry], trial: Trial, claim: Claim | None, now: Timestamp
 ) -> Entry | None:
-    """Return what has become of the candidate that had leave last; None if nothing has."""
+    """Return what has become of the candidate that had permission last; None if nothing has."""
     if claim is None:
         return None
     entry = _trying(claim)
@@ -135,10 +135,10 @@ def _is_needless(board: Board, entry: Entry, now: Timestamp) -> bool:
 
 
 def _failure_of(trial: Trial, claim: Claim) -> Condemned | None:
-    """Return how the candidate that had leave has failed; None if it has not.
+    """Return how the candidate that had permission has failed; None if it has not.
 
     A package run between the question and the boot gives it other files. So the first failure
-    since the leave counts too, unless the candidate has proven itself.
+    since the permission counts too, unless the candidate has proven itself.
     """
     for failed in trial.condemned:
         if failed.fingerprint == claim.fingerprint:
@@ -150,7 +150,7 @@ def _failure_of(trial: Trial, claim: Claim) -> Condemned | None:
 
 
 def _may_run(trial: Trial, claim: Claim, now: Timestamp) -> bool:
-    """Return whether the candidate runs that had leave, or the reboot for it is under way."""
+    """Return whether the candidate runs that had permission, or the reboot for it is under way."""
     candidate = armed(trial)
     if candidate is None or candidate.boot_set.fingerprint != claim.fingerprint:
         return trial.phase is Phase.TRIAL

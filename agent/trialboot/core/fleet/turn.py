@@ -1,8 +1,8 @@
 """Decides whether a reboot tries the candidate, or whether that waits for another one.
 
-Where a node asks others first, the candidate waits until a reboot has leave, and the boot loader
-has no one-shot for it: whatever resets the machine, the known-good boots. On any node it waits for
-a reboot that nobody needs for other work, such as an offline update.
+Where a node asks others first, the candidate waits until a reboot has permission, and the boot
+loader has no one-shot for it: whatever resets the machine, the known-good boots. On any node it
+waits for a reboot that nobody needs for other work, such as an offline update.
 """
 
 from trialboot.core.bootset import Fingerprint
@@ -80,7 +80,9 @@ def take_turn(now: GoingDown) -> Turn:
     if isinstance(once, Unknown):
         return Turn(Move.STAY, f"what the next boot is cannot be read: {once.why}")
     if once is not None and not boots_ours(now.decision.trial, once):
-        return Turn(Move.STAY, f"the next boot is «{once}», by somebody's wish, and {new} waits")
+        return Turn(
+            Move.STAY, f"the next boot is «{once}», as somebody has set it, and {new} waits"
+        )
     why = f"{needed} needs this boot" if needed else held or _why_not(now, candidate)
     if not why:
         return Turn(Move.TAKE, f"this reboot tries {new}: {_told(now.answer)}")
@@ -106,10 +108,10 @@ def _why_not(now: GoingDown, candidate: Choice) -> str:
 
 def _against_answer(now: GoingDown, candidate: Choice) -> str:
     if now.answer is None:
-        return "nobody has given leave for it"
+        return "nobody has given permission for it"
     if now.answer.fingerprint != candidate.boot_set.fingerprint:
-        return "leave was asked for another one"
-    return "" if now.answer.leave.is_given else _told(now.answer)
+        return "permission was asked for another one"
+    return "" if now.answer.permission.is_given else _told(now.answer)
 
 
 def _other_files(now: GoingDown, candidate: Choice) -> str:
@@ -120,4 +122,4 @@ def _other_files(now: GoingDown, candidate: Choice) -> str:
 
 
 def _told(answer: Asked | None) -> str:
-    return answer.leave.why if answer else ""
+    return answer.permission.why if answer else ""

@@ -4,7 +4,7 @@ from typing import Final
 
 _MARK: Final = b"\xef\xbb\xbf"
 _UTF_16: Final = (b"\xff\xfe", b"\xfe\xff")
-_MEND: Final = r"sed -i '1s/^\xEF\xBB\xBF//; s/\r$//'"
+_REPAIR: Final = r"sed -i '1s/^\xEF\xBB\xBF//; s/\r$//'"
 
 
 def against_start(head: bytes) -> str:
@@ -19,4 +19,6 @@ def against_start(head: bytes) -> str:
     }
     if not any(found.values()):
         return ""
-    return f"it {' and '.join(what for what, is_so in found.items() if is_so)}: {_MEND} mends it"
+    return (
+        f"it {' and '.join(what for what, is_so in found.items() if is_so)}: {_REPAIR} repairs it"
+    )

@@ -46,7 +46,7 @@ class PiBoot:
     kernels: tuple[str, ...]
     """The first one that exists is started."""
     initramfs: tuple[str, ...] = ()
-    """The same of the initramfs, if `has_own` is false; else all of them, one after the other."""
+    """The first one that exists is loaded; with `has_own` all of them, one after the other."""
     has_own: bool = False
     command_line: str = "cmdline.txt"
     """The file with the command line."""

@@ -94,7 +94,7 @@ def partition_of(words: Mapping[str, str], block: int) -> Partition | Unknown:
 
 
 def _among(named: Partition | None, partitions: Sequence[Partition]) -> Partition | None:
-    """Return the partition that an entry names: by its id, for its size may have changed."""
+    """Return the partition that an entry names: by its id, because its size may have changed."""
     same = (each for each in partitions if named and named.signature == each.signature)
     return next(same, None)
 

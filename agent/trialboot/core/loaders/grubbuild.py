@@ -46,7 +46,7 @@ _SHORT_INFO: Final = struct.Struct("<4sII")
 _MODULES: Final = b"mimg\x0c\0\0\0"
 """The header of what is built into an image for a BIOS, behind GRUB's kernel."""
 _SHORT_ALIGNMENT: Final = 4
-"""The same in an image for a BIOS: numbers have four bytes."""
+"""The alignment of what is built into an image for a BIOS, whose numbers have four bytes."""
 _SIZES: Final = struct.Struct("<III")
 """Packed size, unpacked size, and size of what repairs the image, behind its first sector."""
 _SIZES_AT: Final = SECTOR + 8

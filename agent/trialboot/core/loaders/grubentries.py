@@ -153,7 +153,7 @@ class EntryMaker:
 def in_doubt(entries: Sequence[MenuEntry], once: Sequence[MenuEntry]) -> tuple[MenuEntry, ...]:
     """Put those entries in doubt that load something else when they are booted once.
 
-    Our own does, for it tells how it was reached.
+    Our own does, because it tells how it was reached.
     """
     others = {(entry.place, entry.id): _loads(entry) for entry in once}
     why = "it loads something else when it is booted once"

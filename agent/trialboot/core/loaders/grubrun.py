@@ -125,7 +125,7 @@ class Run:
     undecided: int = 0
     """How many conditions around the present command only the boot decides."""
     called: int = 0
-    """The same where the present function was called."""
+    """How many such conditions were open where the present function was called."""
     calls: int = 0
     functions: int = 0
     """How many functions have called one another to get here."""

@@ -12,9 +12,9 @@ class KeptBoot:
     kernel: str
     """The path on the host, on a file system that the boot loader can read."""
     initrds: tuple[str, ...] = ()
-    """The same, in the order of loading. With kept trees, the last is the second initrd."""
+    """Their paths, in the order of loading. With kept trees, the last is the second initrd."""
     devicetree: str = ""
-    """The same, if the boot set has one."""
+    """Its path, if the boot set has one."""
     words: tuple[str, ...] = ()
     """`trialboot.*` words for the command line: the fingerprint, and where the kept trees are."""
 

@@ -46,7 +46,7 @@ BOOT_NEXT: Final = "boot-next"
 OWN_BLOCK: Final = "own-block"
 """It is carried by our own environment block, on a partition that GRUB can write."""
 RAID_MEMBER: Final = "raid-member"
-"""The same in the boot sectors of a RAID member."""
+"""It is carried by such a block in the boot sectors of a RAID member."""
 KEXEC: Final = "kexec"
 """It is carried by Linux: the reboot starts the candidate by kexec, without the boot loader."""
 

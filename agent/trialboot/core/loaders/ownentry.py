@@ -37,8 +37,8 @@ _NOTE: Final = regex(r"^[ \t]*#.*", re.MULTILINE)
 def other_arguments(found: str, written: str) -> str:
     """Return how a command line differs from the one that was written; empty if it does not.
 
-    Blanks between the words do not count, for the kernel skips them, nor do the words that boot
-    loader and trialboot add.
+    Blanks between the words do not count, because the kernel skips them, nor do the words that
+    boot loader and trialboot add.
     """
     found, written = plain_command_line(found), plain_command_line(written)
     if found == written:

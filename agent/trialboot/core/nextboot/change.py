@@ -67,7 +67,7 @@ class Kind(Word):
     REHEARSAL_REFUSED = "rehearsal.refused"
     """The next kernel refuses a program of the CNI's image that is in use."""
     REHEARSAL_REFUSED_HERE = "rehearsal.refused_here"
-    """The same, of a program that the CNI compiles on this node."""
+    """The next kernel refuses a program that the CNI compiles on this node."""
     REHEARSAL_LOST = "rehearsal.lost"
     """The next kernel cannot do something else that this node's network does now."""
     NOT_RECORDED = "not_recorded"

@@ -21,7 +21,7 @@ class _Kind(NamedTuple):
     options: tuple[str, ...] = ()
     """Those of `ip -json -details link` that matter; the value is an option of its own."""
     flags: tuple[str, ...] = ()
-    """The same, where the value is yes or no."""
+    """Attributes that matter, and whose value is yes or no."""
     words: str = ""
     """What it cannot do without, where it is not `external`."""
     above: bool = False

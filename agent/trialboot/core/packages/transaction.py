@@ -85,7 +85,7 @@ class Transaction:
     opened_at: float
     """Seconds since the kernel of `boot` started."""
     closed_at: float | None = None
-    """The same, for the last end that a note reported."""
+    """Seconds since that start, at the last end that a note reported."""
     time: Timestamp = NEVER
     """When it opened: RFC 3339, UTC."""
     state: State = State.OPEN

@@ -75,9 +75,11 @@ class GiveUp:
 
 @dataclass(frozen=True, slots=True)
 class Tell:
-    """Store what the Node object shall say, until the API server can be reached."""
+    """Store what the Node object should say, until the API server can be reached."""
 
-    wish: DesiredState
+    STORED_KEYS: ClassVar = {"desired": "wish"}
+
+    desired: DesiredState
 
 
 @dataclass(frozen=True, slots=True)

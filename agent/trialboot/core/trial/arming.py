@@ -35,7 +35,7 @@ def seen(trial: Trial, event: Seen, policy: Policy) -> Decision:
     trial = replace(trial, next_unknown=unknown)
     trial = without_ended_hold(trial, event.at, clock_is_right=event.clock_is_right)
     if not policy.armed:
-        return _released(_with_refusal(trial, event), event)
+        return _given_back(_with_refusal(trial, event), event)
     if trial.known_good is None or not trial.pinned:
         return Decision(trial=trial)
     return _with_right_once(_seen_pinned(trial, event, trial.known_good), event, trial.known_good)
@@ -49,7 +49,7 @@ def unknown_for_long(trial: Trial, event: UnknownForLong) -> Decision:
     good, is_at_rest = trial.known_good, trial.phase is Phase.STEADY and not trial.condemned
     if good is None or not (trial.pinned and trial.next_unknown and is_at_rest):
         return Decision(trial=trial)
-    forget = () if _somebodys(trial, event) else (ForgetOnce(),)
+    forget = () if _foreign_one_shot(trial, event) else (ForgetOnce(),)
     words = (
         f"for a day it was not known what this host itself boots next ({trial.next_unknown}): the "
         f"boot loader is its own again, and {good.release} is not the default any more"
@@ -76,7 +76,7 @@ def _seen_pinned(trial: Trial, event: Seen, good: BootSet) -> Decision:
 
 def _seen_before_drill(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> Decision:
     """Prepare a drill, or call it off and decide as without one."""
-    if once := _somebodys(trial, event):
+    if once := _foreign_one_shot(trial, event):
         trial = replace(trial, drill=None)
         words = f"the drill is called off: {_describe_foreign(once)}"
         return _seen_at_rest(with_story(trial, event.at, words), event, wanted, good)
@@ -90,7 +90,7 @@ def _seen_before_drill(trial: Trial, event: Seen, wanted: Choice, good: BootSet)
     return after if is_replaced else replace(after, todo=(*off.todo, *after.todo))
 
 
-def _somebodys(trial: Trial, event: Seen | UnknownForLong) -> Choice | None:
+def _foreign_one_shot(trial: Trial, event: Seen | UnknownForLong) -> Choice | None:
     """Return a one-shot that somebody else has set, for example with grub-reboot; else None."""
     once, wanted = event.once, event.wanted if isinstance(event, Seen) else None
     if not isinstance(once, Choice):
@@ -125,11 +125,11 @@ def _with_right_once(decision: Decision, event: Seen, good: BootSet) -> Decision
     return Decision(trial=with_story(trial, event.at, words), todo=todo)
 
 
-def _released(trial: Trial, event: Seen) -> Decision:
+def _given_back(trial: Trial, event: Seen) -> Decision:
     """Undo the pin and the cordon in observe mode, in any phase."""
     if not trial.pinned and not trial.cordon:
         return Decision(trial=trial)
-    forget = () if _somebodys(trial, event) else (ForgetOnce(),)
+    forget = () if _foreign_one_shot(trial, event) else (ForgetOnce(),)
     unpinned = replace(without_candidate(trial), hold=None, drill=None)
     words = "observe mode: boot loader and cordon are the host's own again"
     tell = tell_cluster(trial, event.at, "Observing", words)
@@ -160,7 +160,7 @@ def _seen_at_rest(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> D
         return Decision(trial=replace(trial, refused=None))
     if _is_refused(trial, wanted):
         return _refuse(trial, event.at, wanted)
-    if once := _somebodys(trial, event):
+    if once := _foreign_one_shot(trial, event):
         # Arm nothing now: the first snapshot after that boot does it.
         why = f"{_describe_foreign(once)}; the change is armed after that"
         return _refuse(trial, event.at, replace(wanted, obstacles=(why,)), head="not armed yet")
@@ -170,7 +170,7 @@ def _seen_at_rest(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> D
 def _seen_armed(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> Decision:
     at, armed, disarmed = event.at, trial.candidate, without_candidate(trial)
     fingerprint = wanted.boot_set.fingerprint
-    if once := _somebodys(trial, event):
+    if once := _foreign_one_shot(trial, event):
         # It has replaced our one-shot. If its boot fails, our candidate has not failed by that.
         disarmed = with_story(disarmed, at, f"armed no more: {_describe_foreign(once)}")
         return _seen_at_rest(disarmed, event, wanted, good)

@@ -1,7 +1,7 @@
 """Decides what the Node object says around a reboot, where no event of the trial says it.
 
-What the Node shall say is of the boot in which it was decided, and no other boot delivers it: what
-was true then need not be true now.
+What the Node should say is of the boot in which it was decided, and no other boot delivers it:
+what was true then need not be true now.
 """
 
 from dataclasses import replace
@@ -23,8 +23,10 @@ _OBSERVING: Final = "Observing"
 
 
 def before_trial(trial: Trial, candidate: Choice, at: Timestamp) -> DesiredState:
-    """Return what a reboot desires that tries the candidate: no pod shall find that unproven."""
-    return tell_cluster(trial, at, AHEAD, f"this reboot tries {candidate.boot_set.release}").wish
+    """Return what a reboot desires that tries the candidate: no pod should find that unproven."""
+    return tell_cluster(
+        trial, at, AHEAD, f"this reboot tries {candidate.boot_set.release}"
+    ).desired
 
 
 def first_desired(trial: Trial, before: DesiredState | None, at: Timestamp) -> DesiredState | None:
@@ -39,7 +41,7 @@ def first_desired(trial: Trial, before: DesiredState | None, at: Timestamp) -> D
         return replace(before, boot=trial.boot, at=at, notices=())
     reason, words = _standing(trial)
     tell = tell_cluster(trial, at, reason, words, cordon=trial.cordon)
-    return replace(tell.wish, notices=())  # the cluster hears of what happened by other Events
+    return replace(tell.desired, notices=())  # the cluster hears of what happened by other Events
 
 
 def _standing(trial: Trial) -> tuple[str, str]:

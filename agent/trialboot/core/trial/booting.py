@@ -163,7 +163,7 @@ def _is_armed(trial: Trial, event: Booted, running: Choice) -> bool:
 
 
 def _disarm(trial: Trial, event: Booted, words: str) -> Decision:
-    """Disarm the candidate without condemning it: the next snapshot may arm it again."""
+    """Disarm the candidate as one that has not failed: the next snapshot may arm it again."""
     todo = (ForgetOnce(),) if _still_waits(trial, event) else ()
     return Decision(trial=with_story(without_candidate(trial), event.at, words), todo=todo)
 

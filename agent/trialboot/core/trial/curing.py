@@ -1,4 +1,4 @@
-"""Decides whether a condemned boot set gets one more trial, because the CNI has other programs.
+"""Decides whether a failed boot set gets one more trial, because the CNI has other programs.
 
 Each pair of a boot set and a set of the CNI's programs is tried once.
 """
@@ -49,7 +49,7 @@ def _helps(failed: Condemned, programs: str) -> bool:
 
 
 def with_failure(trial: Trial, failed: Condemned) -> Trial:
-    """Add a condemned boot set; `failed.programs` are those that its kernel refused this time.
+    """Add a failed boot set; `failed.programs` are those that its kernel refused this time.
 
     If there are any, all with which it was tried before are remembered too.
     """

@@ -2,7 +2,7 @@
 
 The host's own menu has another entry for the known-good than ours. The boot loader gets a one-shot
 for it, as for a trial, and the drill ends with the boot after it, whatever that is. A drill is no
-trial: the phase stays steady, nothing is condemned, and the fleet has no say in it.
+trial: the phase stays steady, nothing has failed, and the fleet has no say in it.
 
 A boot without a network goes on: it is left by its verdict, as a candidate would be.
 """
@@ -191,8 +191,8 @@ def judged(trial: Trial, event: Judgement) -> Decision:
 def damaged(trial: Trial, at: Timestamp, why: str) -> Decision:
     """Repair the known-good, and leave a boot without a network then. It is the same boot set."""
     left = _leave(trial, at, f"the known-good is damaged, and is being repaired: {why}")
-    mend = (Repair(trial.known_good),) if trial.known_good else ()
-    return replace(left, todo=(*mend, *left.todo))
+    repair = (Repair(trial.known_good),) if trial.known_good else ()
+    return replace(left, todo=(*repair, *left.todo))
 
 
 def _leave(trial: Trial, at: Timestamp, words: str) -> Decision:

@@ -1,4 +1,4 @@
-"""Decides how a trial ends: blessed, condemned or stranded, by a verdict or by the vault."""
+"""Decides how a trial ends: blessed, failed or stranded, by a verdict or by the vault."""
 
 from dataclasses import replace
 
@@ -178,7 +178,7 @@ def condemn(
 def _judged_known_good(trial: Trial, event: Judgement) -> Decision:
     running = trial.running
     if running is None or not is_known_good(trial, running):
-        # The condemned candidate still runs: the reboot is under way, or has failed.
+        # The failed candidate still runs: the reboot is under way, or has failed.
         return Decision(trial=trial)
     match event.verdict.outcome:
         case Outcome.SOUND:
@@ -201,7 +201,7 @@ def recovered(trial: Trial, at: Timestamp, good: BootSet, why: str) -> Decision:
 def strand(trial: Trial, at: Timestamp, why: str) -> Decision:
     """Keep the node cordoned, and make no more reboots.
 
-    Our own one-shot went with the candidate. One that waits is that of who mends this node.
+    Our own one-shot went with the candidate. One that waits is that of who repairs this node.
     """
     trial = with_story(replace(trial, phase=Phase.STRANDED), at, f"stranded: {why}")
     tell = tell_cluster(trial, at, "Stranded", why)

@@ -86,7 +86,7 @@ class KeepFailed:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Cured:
-    """A rehearsal saw a condemned boot set's kernel accept the programs that the CNI has now."""
+    """A rehearsal saw a failed boot set's kernel accept the programs that the CNI has now."""
 
     at: Timestamp
     fingerprint: Fingerprint
@@ -96,7 +96,7 @@ class Cured:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Retried:
-    """The operator allows condemned boot sets to be tried again."""
+    """The operator allows failed boot sets to be tried again."""
 
     at: Timestamp
 

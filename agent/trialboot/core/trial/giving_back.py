@@ -38,7 +38,7 @@ def not_given_back(decision: Decision, why: str) -> Decision:
 
 
 def _desired_states(todo: tuple[Action, ...]) -> tuple[DesiredState, ...]:
-    return tuple(action.wish for action in todo if isinstance(action, Tell))
+    return tuple(action.desired for action in todo if isinstance(action, Tell))
 
 
 def _saying(action: Action, words: str) -> Action:
@@ -46,6 +46,7 @@ def _saying(action: Action, words: str) -> Action:
     if not isinstance(action, Tell):
         return action
     notices = tuple(
-        replace(notice, key=f"{notice.key}-held", message=words) for notice in action.wish.notices
+        replace(notice, key=f"{notice.key}-held", message=words)
+        for notice in action.desired.notices
     )
-    return Tell(replace(action.wish, message=words, notices=notices))
+    return Tell(replace(action.desired, message=words, notices=notices))

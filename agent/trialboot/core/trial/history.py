@@ -69,14 +69,14 @@ class PastBoot:
     summary: str = ""
     """What the candidate changes, in one sentence."""
     changes: tuple[Change, ...] = ()
-    """The same in rows, the most dangerous first."""
+    """What the candidate changes, in rows, the most dangerous first."""
     more_changes: int = 0
     """Rows that are not kept."""
     known_good: str = ""
     """The kernel release of the known-good at the time of the trial."""
     condemned_at: Timestamp = NEVER
     why: str = ""
-    """Why it was condemned, if its verdict does not say it; or empty."""
+    """Why it has failed, if its verdict does not say it; or empty."""
     verdicts: tuple[Judgement, ...] = ()
     """One for each time that the outcome has changed, without the checks that have passed."""
     story: tuple[Moment, ...] = ()
@@ -113,11 +113,11 @@ def remember(history: History, trial: Trial, now: RunningBoot) -> History:
     return tuple(_with_changes(past, now.outlook) for past in history)[-MOST_BOOTS:]
 
 
-# --- what was condemned -------------------------------------------------------------------------
+# --- what has failed ----------------------------------------------------------------------------
 
 
 def _with_failure(history: History, trial: Trial, failed: Condemned, now: RunningBoot) -> History:
-    """Mark the boot of a condemned boot set, or add one if none is known."""
+    """Mark the boot of a failed boot set, or add one if none is known."""
     if any(
         past.condemned_at == failed.at and past.fingerprint == failed.fingerprint
         for past in history

@@ -7,18 +7,18 @@ The law:
 - Only a candidate on trial is rolled back: without a change there is no reboot.
 - Every reboot ends on a kept boot set that was checked by hash just before. Where a candidate
   cannot mount its files, the shutdown before has checked them.
-- A condemned fingerprint is remembered and not armed again: one rollback for each candidate.
+- A failed fingerprint is remembered and not armed again: one rollback for each candidate.
   One whose kernel refused programs of the CNI is tried once more with others that it takes.
 - A boot set that a pre-check refuses is not tried, unless the operator allows this boot set.
 - A boot set that the host cannot try at all is not tried, whatever the operator allows.
-- The choice of a human in the boot menu is respected: it starts no trial and condemns nothing.
-- A candidate that was perhaps never started is not condemned, nor one whose boot somebody needed.
+- The choice of a human in the boot menu is respected: it starts no trial and fails nothing.
+- A candidate that was perhaps never started has not failed, nor one whose boot somebody needed.
 - What is not known leads neither to a blessing nor to a reboot.
 - In observe mode nothing is pinned, cordoned or rebooted.
-- A drill makes one boot fail, condemns nothing, and ends with the boot after it.
+- A drill makes one boot fail, marks no boot set as failed, and ends with the boot after it.
 
 `step` only decides. Its decision is stored first and performed then. `booting` handles boots,
-`arming` what would boot next, `ending` verdicts and failures of the vault, `curing` a condemned
+`arming` what would boot next, `ending` verdicts and failures of the vault, `curing` a failed
 boot set that works with other programs of the CNI, `drill` a boot that is to fail, `requests` the
 operator's own words.
 """
@@ -54,7 +54,7 @@ from trialboot.core.trial.events import (
     Seen,
     UnknownForLong,
 )
-from trialboot.core.trial.values import Decision, Policy, Trial, needs_no_leave, with_story
+from trialboot.core.trial.values import Decision, Policy, Trial, needs_no_permission, with_story
 from trialboot.core.words import Phase
 
 LEGAL: Final[Mapping[tuple[Phase, Phase], str]] = MappingProxyType(
@@ -135,10 +135,10 @@ def _checked(before: Trial, decision: Decision) -> Decision:
     after = decision.trial
     if before.phase is not after.phase and (before.phase, after.phase) not in LEGAL:
         raise IllegalMoveError(f"{before.phase} to {after.phase}")
-    desired_states = [action.wish for action in decision.todo if isinstance(action, Tell)]
+    desired_states = [action.desired for action in decision.todo if isinstance(action, Tell)]
     cordon = desired_states[-1].cordoned if desired_states else after.cordon
     replaced = after.replaced if after.phase is Phase.ARMED and after.candidate else None
-    alone = after.alone if needs_no_leave(after) else None
+    alone = after.alone if needs_no_permission(after) else None
     # What moves the phase, or gives the loader back, has set or taken back the one-shot.
     keeps_drill = after.phase is Phase.STEADY and after.pinned
     after = replace(

@@ -26,7 +26,7 @@ def against_reboot(
     package_run: str,
     unfinished: bool,
     stale: bool,
-    no_leave: str = "",
+    no_permission: str = "",
     armed: bool = False,
 ) -> tuple[str, ...]:
     """Return the reasons against a reboot; empty if it is safe. Not knowing is a reason.
@@ -41,7 +41,7 @@ def against_reboot(
         *_against_packages(outlook, why_outdated(package_run, stale=stale)),
         *_against_phase(trial),
         *(_against_first_boot(trial, outlook) if armed else ()),
-        *_against_next_boot(trial, outlook, no_leave),
+        *_against_next_boot(trial, outlook, no_permission),
     )
 
 
@@ -92,11 +92,11 @@ def _against_first_boot(trial: Trial, outlook: Outlook | None) -> Iterator[str]:
         yield "no boot set is proven here yet, so that a reboot would be no trial: ask in a minute"
 
 
-def _against_next_boot(trial: Trial, outlook: Outlook | None, no_leave: str) -> Iterator[str]:
+def _against_next_boot(trial: Trial, outlook: Outlook | None, no_permission: str) -> Iterator[str]:
     if outlook is None:
         yield "what the next boot loads was not looked at yet"
         return
-    held_back = why_held_back(trial, outlook, no_leave=no_leave)
+    held_back = why_held_back(trial, outlook, no_permission=no_permission)
     if held_back and not isinstance(outlook.next_entry, Unknown):
         if trial.phase in AT_REST:  # else the phase says why
             yield held_back

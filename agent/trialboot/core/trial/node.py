@@ -1,4 +1,4 @@
-"""Defines the desired state: what the Node object of this node shall say in the cluster.
+"""Defines the desired state: what the Node object of this node should say in the cluster.
 
 It is no list of requests: the worker updates the object until it says all of this.
 """
@@ -34,7 +34,7 @@ class DesiredState:
 
     cordoned: bool
     reason: str
-    """One CamelCase word, for the condition and the receipt."""
+    """One CamelCase word, for the condition and the annotation."""
     message: str
     condition: str
     """`True`, `False` or `Unknown`: status of the Node condition `BootProven`."""

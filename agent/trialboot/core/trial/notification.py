@@ -24,7 +24,7 @@ class NotifiedEvent(Word):
     STRANDED = "stranded"
     RECOVERED = "recovered"
     NETWORK_WORSE = "network-worse"
-    MENDED = "mended"
+    RESOLVED = "resolved"
     """Something bad was told that no other event has ended."""
     TEST = "test"
     """Nothing has happened: the operator tries the programs."""

@@ -50,7 +50,7 @@ def trial_at(history: History, place: int) -> PastTrial:
 
 
 def _failure_before(history: History, place: int) -> int:
-    """Return the place of the condemned boot that a rollback came from, if it is known."""
+    """Return the place of the failed boot that a rollback came from, if it is known."""
     for earlier in range(place, -1, -1):
         if history[earlier].condemned_at:
             return earlier

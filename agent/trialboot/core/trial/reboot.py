@@ -23,7 +23,7 @@ _PHASES: Final[Mapping[Phase, str]] = MappingProxyType(
 )
 
 
-def why_held_back(trial: Trial, outlook: Outlook | None, *, no_leave: str = "") -> str:
+def why_held_back(trial: Trial, outlook: Outlook | None, *, no_permission: str = "") -> str:
     """Return why the next boot is the known-good, not what this host itself wants; else empty.
 
     `no_leave` is why the fleet lets an armed candidate wait; empty if it may be tried.
@@ -32,20 +32,20 @@ def why_held_back(trial: Trial, outlook: Outlook | None, *, no_leave: str = "") 
     if outlook is None or good is None or not trial.pinned:
         return ""
     if trial.phase is Phase.ARMED:
-        return _why_armed_waits(trial, outlook, no_leave)
+        return _why_armed_waits(trial, outlook, no_permission)
     why = _why_not_tried(trial, outlook, good)
     if why or trial.phase is not Phase.CONDEMNED:
         return why
     return "the known-good has to prove itself first" if outlook.changes else ""
 
 
-def _why_armed_waits(trial: Trial, outlook: Outlook, no_leave: str) -> str:
+def _why_armed_waits(trial: Trial, outlook: Outlook, no_permission: str) -> str:
     """Return why the fleet lets a change wait; what was seen last may not be the armed one yet."""
     wanted, candidate = outlook.wanted, trial.candidate
-    if isinstance(wanted, Unknown) or candidate is None or not no_leave:
-        return no_leave
+    if isinstance(wanted, Unknown) or candidate is None or not no_permission:
+        return no_permission
     is_armed = wanted.boot_set.fingerprint == candidate.boot_set.fingerprint
-    return no_leave if is_armed else "it is not armed yet"
+    return no_permission if is_armed else "it is not armed yet"
 
 
 def _why_not_tried(trial: Trial, outlook: Outlook, good: BootSet) -> str:
@@ -65,7 +65,9 @@ def _why_not_tried(trial: Trial, outlook: Outlook, good: BootSet) -> str:
     return _PHASES.get(trial.phase, condemned if is_bad else "")
 
 
-def boots_another(trial: Trial, outlook: Outlook | None, *, no_leave: str = "") -> bool | None:
+def boots_another(
+    trial: Trial, outlook: Outlook | None, *, no_permission: str = ""
+) -> bool | None:
     """Return whether the next boot loads something else than what runs; None if not known."""
     if outlook is None:
         return None
@@ -74,7 +76,7 @@ def boots_another(trial: Trial, outlook: Outlook | None, *, no_leave: str = "") 
         running = outlook.running
         return False if isinstance(running, Choice) and running.entry == KNOWN_GOOD else None
     good, is_back = trial.known_good, trial.pinned and outlook.changes == ()
-    if good is None or not (is_back or why_held_back(trial, outlook, no_leave=no_leave)):
+    if good is None or not (is_back or why_held_back(trial, outlook, no_permission=no_permission)):
         return None if isinstance(outlook.changes, Unknown) else bool(outlook.changes)
     loads = _somebodys_one_shot(outlook) or good
     return None if trial.running is None else trial.running.boot_set != loads

@@ -22,9 +22,9 @@ def recalled(older: Decision, at: Timestamp, boot: BootId) -> Decision:
     """Return what counts of a decision that was set aside; `boot` is the boot that runs.
 
     In the boot of that decision all of it does: only reports were made since. After another boot
-    nobody knows how a trial went, so it is neither proven nor condemned: the next snapshot arms
-    the change anew. What the host has learned before that stays: the known-good, what is
-    condemned, and the operator's hold.
+    nobody knows how a trial went, so it is neither proven nor failed: the next snapshot arms
+    the change anew. What the host has learned before that stays: the known-good, what has
+    failed, and the operator's hold.
     """
     if older.trial.boot == boot:
         return older

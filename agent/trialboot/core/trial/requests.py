@@ -70,7 +70,7 @@ def _why_not_this_boot(trial: Trial, event: RolledBack | Blessed) -> str:
 
 
 def retried(trial: Trial, event: Retried) -> Decision:
-    """Forgive what was condemned, if anything was, and what the fleet was told of."""
+    """Forgive what has failed, if anything has, and what the fleet was told of."""
     waits = trial.phase in {Phase.RECOVERED, Phase.STRANDED}
     trial = replace(trial, forgiven_at=event.at)
     if not (waits or trial.condemned or trial.report_only or trial.loses_once):

@@ -43,7 +43,7 @@ def notifications(before: Known, after: Known, at: Timestamp) -> tuple[Notificat
         NotifiedEvent.NETWORK_WORSE: _worse(before.trial, after.trial),
     }
     if not any(told.values()):
-        told = {NotifiedEvent.MENDED: _mended(before, after)}
+        told = {NotifiedEvent.RESOLVED: _resolved(before, after)}
     trial = after.trial
     candidate = trial.candidate or before.trial.candidate
     return tuple(
@@ -141,7 +141,7 @@ def _worse(before: Trial, after: Trial) -> _Told:
     return f"the network is worse than it was: {first_reason(verdict)}", verdict.reasons
 
 
-def _mended(before: Known, after: Known) -> _Told:
+def _resolved(before: Known, after: Known) -> _Told:
     """Return the event that ends what has no end of its own, such as a worse network."""
     if not before.alarmed or not _is_well(after):
         return None

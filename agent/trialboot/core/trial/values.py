@@ -70,7 +70,7 @@ class Condemned:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Cure:
-    """A boot set that is condemned no longer, because its kernel takes other programs now."""
+    """A boot set that counts as failed no longer, because its kernel takes other programs now."""
 
     fingerprint: Fingerprint
     programs: tuple[str, ...]
@@ -254,7 +254,7 @@ def is_ours(trial: Trial, once: Choice) -> bool:
     return any(choice is not None and is_same_choice(once, choice) for choice in armed)
 
 
-def needs_no_leave(trial: Trial) -> bool:
+def needs_no_permission(trial: Trial) -> bool:
     """Return whether the armed candidate needs no permission, by the operator's word."""
     candidate = trial.candidate if trial.phase is Phase.ARMED else None
     return candidate is not None and trial.alone == candidate.boot_set.fingerprint

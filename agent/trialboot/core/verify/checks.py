@@ -26,7 +26,7 @@ from trialboot.core.verify.comparison import (
 )
 from trialboot.core.verify.contract import Amendments, Contract, cni_seen, is_named
 from trialboot.core.verify.datapath import pods, roles
-from trialboot.core.verify.earlier import BrokenPromise, follow, hold_open
+from trialboot.core.verify.earlier import BrokenPromise, follow, keep_undecided
 from trialboot.core.verify.facts import Network, Observation, or_empty
 from trialboot.core.verify.network_summary import summary_of
 from trialboot.core.verify.promises import MacOrigins, NodeLink, PodPorts, PromisedSysctl
@@ -65,7 +65,7 @@ def compare(
     agents = agent_check(case.contract.cni, seen.cni, amendments.pin)
     checks = (*network_checks(case), agents)
     failures = follow(failures, checks, case, seen.cni)
-    return hold_open(checks, failures), failures
+    return keep_undecided(checks, failures), failures
 
 
 def network_checks(case: Case) -> tuple[Check, ...]:

@@ -59,7 +59,7 @@ class Profile:
     host_objects: tuple[str, ...] = ()
     """Its compiled programs on the host (glob patterns)."""
     agent_objects: tuple[str, ...] = ()
-    """The same below /proc/PID/root of its first agent."""
+    """Its compiled programs below /proc/PID/root of its first agent."""
 
     @property
     def agents(self) -> tuple[str, ...]:

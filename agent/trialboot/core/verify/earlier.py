@@ -36,7 +36,7 @@ def failures_of(verdict: Verdict | None) -> tuple[BrokenPromise, ...]:
 
 def _failing(check: Check) -> tuple[str, ...]:
     """Return what is broken by a check. An agent that has not started yet has not failed."""
-    return () if check.name == CheckName.AGENTS and not check.mends else check.broken
+    return () if check.name == CheckName.AGENTS and not check.may_recover else check.broken
 
 
 def follow(
@@ -68,7 +68,9 @@ def follow(
     return (*failing, *gone)
 
 
-def hold_open(checks: Sequence[Check], failures: Sequence[BrokenPromise]) -> tuple[Check, ...]:
+def keep_undecided(
+    checks: Sequence[Check], failures: Sequence[BrokenPromise]
+) -> tuple[Check, ...]:
     """Return the checks; one that passes with a failure that nothing shows any more is undecided.
 
     An agent that was in a crash loop becomes old enough by itself.
@@ -91,7 +93,7 @@ def _opened(check: Check, subjects: Sequence[str]) -> Check:
         reasons=(*words, *check.reasons),
         broken=tuple(subjects),
         waits=False,
-        mends=check.name == CheckName.AGENTS,
+        may_recover=check.name == CheckName.AGENTS,
     )
 
 

@@ -124,7 +124,7 @@ class Rule:
     table: int
     action: str
     more: tuple[str, ...] = ()
-    """The same as a route has, in the words of ip-rule(8): `not`, `suppress_prefixlength 0`."""
+    """What else makes it, in the words of ip-rule(8): `not`, `suppress_prefixlength 0`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)

@@ -16,7 +16,7 @@ from trialboot.core.verify.verdict import (
 from trialboot.core.words import Outcome
 
 OVERTIME: Final = 150.0
-"""Seconds after the deadline for what may still mend: an agent that was just restarted."""
+"""Seconds after the deadline for what may still recover: an agent that was just restarted."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -44,15 +44,15 @@ class Patience:
 def judge_samples(samples: Sequence[Sample], patience: Patience) -> Verdict | None:
     """Return the verdict from the samples so far, oldest first; None while more are needed.
 
-    Sound needs passing samples that did not change over `settle` seconds. Worse needs a proof, a
-    refused program that was missing for as long, or at the deadline something that was broken for
-    as long. What the checks waited for, and did not come by then, is no fault. What may mend gets
-    `OVERTIME`; all else at the deadline is unsure.
+    Sound needs passing samples that did not change over `settle` seconds. Worse needs a conclusive
+    failure, a refused program that was missing for as long, or at the deadline something that was
+    broken for as long. What the checks waited for, and did not come by then, is no fault. What may
+    recover gets `OVERTIME`; all else at the deadline is unsure.
     """
     latest = samples[-1]
     if latest.at < patience.minimum_settle:
         return None
-    if any(check.answer is CheckAnswer.FAIL and check.proof for check in latest.checks):
+    if any(check.answer is CheckAnswer.FAIL and check.conclusive for check in latest.checks):
         return _worse(latest)
     if _lasts(samples, patience, lambda sample: bool(sample.refusals)):
         return _worse(latest)
@@ -61,7 +61,7 @@ def judge_samples(samples: Sequence[Sample], patience: Patience) -> Verdict | No
     if latest.at < patience.deadline or latest.at - samples[0].at < patience.settle:
         return None  # a deadline may be set so early that nothing could settle before it
     verdict = _judge_at_deadline(samples, patience)
-    overtime = latest.at < patience.deadline + OVERTIME and _is_mending(samples)
+    overtime = latest.at < patience.deadline + OVERTIME and _may_recover(samples)
     return None if overtime and verdict.outcome is not Outcome.SOUND else verdict
 
 
@@ -98,14 +98,16 @@ def _has_settled(samples: Sequence[Sample], patience: Patience) -> bool:
 def _is_well(check: Check) -> bool:
     """Return whether nothing speaks against the boot but the youth of an agent."""
     return check.answer is CheckAnswer.PASS or (
-        check.answer is CheckAnswer.NO_VERDICT and check.mends
+        check.answer is CheckAnswer.NO_VERDICT and check.may_recover
     )
 
 
-def _is_mending(samples: Sequence[Sample]) -> bool:
-    """Return whether nothing fails but what may mend, now or in an earlier sample."""
-    well = all(c.answer is CheckAnswer.PASS or c.waits or c.mends for c in samples[-1].checks)
-    return well and any(check.mends for sample in samples for check in sample.checks)
+def _may_recover(samples: Sequence[Sample]) -> bool:
+    """Return whether nothing fails but what may recover, now or in an earlier sample."""
+    well = all(
+        c.answer is CheckAnswer.PASS or c.waits or c.may_recover for c in samples[-1].checks
+    )
+    return well and any(check.may_recover for sample in samples for check in sample.checks)
 
 
 def _judge_at_deadline(samples: Sequence[Sample], patience: Patience) -> Verdict:
@@ -162,7 +164,7 @@ def _sound(sample: Sample) -> Verdict:
 
 def _worse(sample: Sample) -> Verdict:
     failed = [check for check in sample.checks if check.answer is CheckAnswer.FAIL]
-    failed.sort(key=lambda check: not check.proof)  # what explains the rest comes first
+    failed.sort(key=lambda check: not check.conclusive)  # what explains the rest comes first
     reasons = (reason for check in failed for reason in check.reasons)
     return Verdict(
         outcome=Outcome.WORSE,

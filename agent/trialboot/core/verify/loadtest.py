@@ -138,7 +138,7 @@ class Refusal:
     error: str
     log: str
     doubt: str = ""
-    """Why the refusal proves nothing; empty where it is proof."""
+    """Why the refusal proves nothing; empty where it is conclusive."""
 
 
 def why_no_evidence(kept: KeptObject) -> Unknown | None:
@@ -176,7 +176,7 @@ def load_check(
     notes += [*_headroom_notes(test), *_probe_notes(manifest, test)]
     answer = CheckAnswer.FAIL if reasons else CheckAnswer.PASS
     return replace(
-        passed, answer=answer, reasons=tuple(reasons), notes=tuple(notes), proof=bool(reasons)
+        passed, answer=answer, reasons=tuple(reasons), notes=tuple(notes), conclusive=bool(reasons)
     )
 
 
@@ -222,7 +222,7 @@ def excuse_refusal(check: Check, others: Iterable[Check], *, changed: bool) -> C
         return check
     why = "the CNI itself was changed since" if changed else "the CNI is whole without it"
     notes = (*(f"{reason} ({why})" for reason in check.reasons), *check.notes)
-    return replace(check, answer=CheckAnswer.PASS, reasons=(), notes=notes, proof=False)
+    return replace(check, answer=CheckAnswer.PASS, reasons=(), notes=notes, conclusive=False)
 
 
 def _judge_objects(manifest: Manifest, test: LoadTest) -> tuple[list[str], list[str]]:
@@ -242,7 +242,7 @@ def _judge_objects(manifest: Manifest, test: LoadTest) -> tuple[list[str], list[
 
 
 def refusals(manifest: Manifest | None, test: LoadTest) -> tuple[Refusal, ...]:
-    """Return the programs that the tested kernel refuses, each with what speaks against proof."""
+    """Return the programs that the tested kernel refuses, each with its doubt, if any."""
     if manifest is None:
         return ()
     return tuple(
@@ -260,7 +260,7 @@ def refusals(manifest: Manifest | None, test: LoadTest) -> tuple[Refusal, ...]:
 
 
 def _doubt(manifest: Manifest, test: LoadTest, digest: str, program: str) -> str:
-    """Return why the refusal of a program proves nothing; empty where it is proof."""
+    """Return why the refusal of a program proves nothing; empty where it is conclusive."""
     kept = next((one for one in manifest.objects if one.digest == digest), None)
     if kept is None or why_no_evidence(kept):
         return "it is no evidence: the kernel it was kept on is not known to have taken it"

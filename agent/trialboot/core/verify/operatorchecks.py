@@ -75,8 +75,8 @@ def shown(raw: bytes) -> str:
 def operator_check(results: tuple[OperatorCheck, ...] | Unknown | None) -> Check:
     """Judge a boot by the required checks; results of the wanted ones are notes.
 
-    A failure is no proof: it counts at the deadline, if it lasts. `results` is None on a host
-    without such checks.
+    A failure is not conclusive: it counts at the deadline, if it lasts. `results` is None on a
+    host without such checks.
     """
     if isinstance(results, Unknown):
         why = f"the checks of your own have no result: {results.why}"

@@ -46,8 +46,8 @@ def unit_check(units: tuple[Unit, ...] | Unknown, refusals: Sequence[str]) -> Ch
     """Check that the services that make the network run.
 
     `refusals` are the lines of their logs, of this boot, that match `REFUSAL`. A decisive one is
-    proof if a service is down after many restarts; one that is merely not up yet fails without
-    proof, and so only at the deadline. Refusals of a service that runs do not matter any more.
+    conclusive if a service is down after many restarts; one that is merely not up yet fails only
+    at the deadline. Refusals of a service that runs do not matter any more.
     """
     if isinstance(units, Unknown):
         return check_of(CheckName.UNITS, undecided=[f"services: {units.why}"])
@@ -60,7 +60,7 @@ def unit_check(units: tuple[Unit, ...] | Unknown, refusals: Sequence[str]) -> Ch
         name=CheckName.UNITS,
         answer=CheckAnswer.FAIL if reasons else CheckAnswer.PASS,
         reasons=tuple(reasons),
-        proof=looping and any(DECISIVE.search(line) for line in refusals),
+        conclusive=looping and any(DECISIVE.search(line) for line in refusals),
         idle="" if units else "«verify.units» names no service",
     )
 
@@ -77,9 +77,9 @@ def process_check(processes: tuple[Process, ...] | Unknown) -> Check:
 def agent_check(promise: CniPromise, cni: Cni, pin: tuple[str, ...] = ()) -> Check:
     """Check that the CNI's agents run and stay up, and that the kernel did not refuse them.
 
-    A decisive refusal is proof if its agent was restarted again and again and does not stay up. An
-    agent that is merely not up yet fails without proof, and so only at the deadline. One that is
-    up has to show that it stays up, if need be beyond the deadline.
+    A decisive refusal is conclusive if its agent was restarted again and again and does not stay
+    up. An agent that is merely not up yet fails only at the deadline. One that is up has to show
+    that it stays up, if need be beyond the deadline.
     """
     if isinstance(cni.agents, Unknown):
         undecided = [f"CNI agents: {cni.agents.why}"] if promise.agents else []
@@ -105,10 +105,10 @@ def agent_check(promise: CniPromise, cni: Cni, pin: tuple[str, ...] = ()) -> Che
             young.append(f"{name} has just started")
         notes += [f"{name} once said: {line}" for line in refusals]
     up = {f"agent: {agent.name}" for agent in cni.agents if agent.age > 0}
-    mends = bool(failed or young) and all(finding.subject in up for finding in failed)
+    may_recover = bool(failed or young) and all(finding.subject in up for finding in failed)
     idle = _none_known(promise.agents)
-    check = check_of(CheckName.AGENTS, failed, notes, young, proof=proven, idle=idle)
-    return replace(check, mends=mends)
+    check = check_of(CheckName.AGENTS, failed, notes, young, conclusive=proven, idle=idle)
+    return replace(check, may_recover=may_recover)
 
 
 def _none_known(agents: Sequence[object]) -> str:

@@ -31,6 +31,7 @@ class Check:
     answer to its question, `with_true_answers` says at the end, by `idle` and `untried`.
     """
 
+    STORED_KEYS: ClassVar = {"conclusive": "proof", "may_recover": "mends"}
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"idle", "untried"})
 
     name: str
@@ -46,9 +47,9 @@ class Check:
     """Text that must stay the same until the node has settled, where passing is not enough."""
     waits: bool = False
     """Undecided because something may still come; at the deadline its absence is no fault."""
-    proof: bool = False
-    """A failure that time does not mend, such as a program that the kernel refuses."""
-    mends: bool = False
+    conclusive: bool = False
+    """A failure that time does not cure, such as a program that the kernel refuses."""
+    may_recover: bool = False
     """A failure that will be over, or become another one, before `OVERTIME` has passed."""
     idle: str = ""
     """Why there was nothing to look at: the check is off, or this node has nothing of the kind."""
@@ -83,7 +84,7 @@ def check_of(
     idle: str = "",
     state: str = "",
     waits: bool = False,
-    proof: bool = False,
+    conclusive: bool = False,
 ) -> Check:
     """Return a check: a failure makes it fail, otherwise something undecided leaves it open."""
     answer = (
@@ -97,7 +98,7 @@ def check_of(
         broken=tuple(finding.subject for finding in failed),
         state=state,
         waits=waits and answer is CheckAnswer.NO_VERDICT,
-        proof=proof,
+        conclusive=conclusive,
         idle=idle,
     )
 
@@ -122,4 +123,4 @@ class Verdict:
     headroom: tuple[ProgramSize, ...] = ()
     """The programs that took the verifier the most instructions, the largest first."""
     refused_programs: str = ""
-    """`Manifest.seen` of the CNI's programs, if this kernel refuses one and that is the proof."""
+    """`Manifest.seen` of the CNI's programs, if this kernel refuses one and that is conclusive."""

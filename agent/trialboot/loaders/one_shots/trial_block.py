@@ -128,7 +128,7 @@ class TrialBlock(ABC):
     def why_perhaps_lost(self) -> str:
         """Return why a one-shot that is gone was perhaps never followed; empty if it was.
 
-        Where GRUB clears it, it does so on disk before it starts anything: that is the proof.
+        Where GRUB clears it, it does so on disk before it starts anything: that is the evidence.
         Raises `OSError`.
         """
         return ""

@@ -64,8 +64,8 @@ def remove_folder(folder: Path) -> None:
 def overwrites_initrds(host: Host) -> bool:
     """Return whether this host writes a new initrd into the old file, and so into its hard links.
 
-    dracut.sh does, for it ends with cp(1) onto the old file. update-initramfs does not: it renames
-    a new file.
+    dracut.sh does, because it ends with cp(1) onto the old file. update-initramfs does not: it
+    renames a new file.
     """
     return any(host.exists(path) for path in _DRACUT)
 

@@ -58,7 +58,7 @@ def is_tree_of(host: Host, boot_set: BootSet, folder: str, cache: Cache) -> bool
 
 
 def damage_of(host: Host, boot_set: BootSet, kept: Tree) -> str:
-    """Return why kept modules must be mended; empty if they are whole."""
+    """Return why kept modules must be repaired; empty if they are whole."""
     linked = linked_modules(host, f"{MODULES}/{boot_set.release}", kept)
     bare = next((name for name, place in linked.items() if place), "")
     if bare:

@@ -141,7 +141,7 @@ def test_a_host_that_is_only_observed_is_not_advised_to_prepare_for_trials() -> 
 
 
 def test_a_host_whose_menu_is_not_understood_hears_what_else_it_lacks() -> None:
-    """It was armed before, or will be once the menu is mended."""
+    """It was armed before, or will be once the menu is repaired."""
     found = diagnose(replace(WELL, menu=WHY, uncontrolled=WHY.why))
     assert {"known-good", "hardware watchdog"} <= {row.subject for row in found.rows}
 

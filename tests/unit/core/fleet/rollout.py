@@ -15,7 +15,7 @@ from typing import Final, NamedTuple, TypeAlias
 
 from tests.unit.core.fleet.samples import FIRMWARE, NEW, at
 from tests.unit.core.trial import test_machine as trials
-from trialboot.core.fleet.board import Board, Candidate, Claim, Entry, Leave, Rules
+from trialboot.core.fleet.board import Board, Candidate, Claim, Entry, Permission, Rules
 from trialboot.core.fleet.decision import ask
 from trialboot.core.fleet.own_entry import ThisNode, joined, own_entry, trying
 from trialboot.core.trial.values import Trial
@@ -34,7 +34,7 @@ class Stage(IntEnum):
     TOO_LATE = auto()
     """The same, but another node has written since."""
     LEAVES = auto()
-    """It has leave, and goes down."""
+    """It has permission, and goes down."""
     TRIES = auto()
     SOUND = auto()
     FAILED = auto()
@@ -83,7 +83,7 @@ class Words(NamedTuple):
 
 
 class Node(NamedTuple):
-    """A node, and when and for what it had leave last."""
+    """A node, and when and for what it had permission last."""
 
     stage: Stage = Stage.WAITS
     has: Candidate = FIRST
@@ -164,9 +164,9 @@ class Rollout:
         leaves = node._replace(stage=Stage.LEAVES, claimed=NOW, claims=node.has)
         match node.stage:
             case Stage.WAITS:
-                leave = _ask(self, fleet.board, number, node.has)
-                if leave.is_given:
-                    there = node._replace(stage=Stage.CLAIMS) if leave.claims else leaves
+                permission = _ask(self, fleet.board, number, node.has)
+                if permission.is_given:
+                    there = node._replace(stage=Stage.CLAIMS) if permission.claims else leaves
                     yield f"{number} asks", _with(fleet, number, there)
             case Stage.CLAIMS:
                 written = _write(fleet, number, _claim(self, fleet.board, number, node))
@@ -228,7 +228,7 @@ class Rollout:
 @cache
 def _ask(
     rollout: Rollout, words: tuple[tuple[Words, ...], ...], number: int, kernel: Candidate
-) -> Leave:
+) -> Permission:
     late = 3600.0 if rollout.cohorts[number].isupper() else 0.0
     candidate = rollout.candidate(number, kernel)
     return ask(rollout.board(words), str(number), candidate, now=NOW, late=late)

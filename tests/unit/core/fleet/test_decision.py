@@ -6,14 +6,14 @@ import pytest
 
 from tests.unit.core.fleet.samples import FIRMWARE, KERNEL, NEW, at, board, says
 from trialboot.core.facts import Unknown
-from trialboot.core.fleet.board import ANY, ENOUGH, Candidate, Entry, Gate, Leave, Rules
+from trialboot.core.fleet.board import ANY, ENOUGH, Candidate, Entry, Gate, Permission, Rules
 from trialboot.core.fleet.decision import ask, overruled, said_of
 from trialboot.core.words import Answer, Said
 
 BOTH = Candidate(parts=(FIRMWARE, KERNEL), like="ice")
 
 
-def answer(*entries: Entry, rules: Rules | None = None, candidate: Candidate = NEW) -> Leave:
+def answer(*entries: Entry, rules: Rules | None = None, candidate: Candidate = NEW) -> Permission:
     return ask(board(*entries, rules=rules), "me", candidate, now=at(600))
 
 
@@ -21,16 +21,16 @@ def proofs(count: int, minute: int = 0, like: str = "ice") -> list[Entry]:
     return [says(f"{like}-{n}", Said.SOUND, minute, like=like) for n in range(count)]
 
 
-def wait(why: str) -> Leave:
-    return Leave(answer=Answer.WAIT, why=why)
+def wait(why: str) -> Permission:
+    return Permission(answer=Answer.WAIT, why=why)
 
 
-def failed(why: str) -> Leave:
-    return Leave(answer=Answer.FAILED, why=why)
+def failed(why: str) -> Permission:
+    return Permission(answer=Answer.FAILED, why=why)
 
 
-def turn(why: str) -> Leave:
-    return Leave(answer=Answer.GO, why=why, claims=True)
+def turn(why: str) -> Permission:
+    return Permission(answer=Answer.GO, why=why, claims=True)
 
 
 def test_what_is_said_of_a_change_is_listed_one_by_one() -> None:
@@ -43,18 +43,18 @@ def test_what_is_said_of_a_change_is_listed_one_by_one() -> None:
 
 
 def test_an_open_gate_lets_all_go_whatever_has_failed() -> None:
-    leave = answer(says("a", Said.WORSE), rules=Rules(gate=Gate.OPEN))
-    assert leave == Leave(answer=Answer.GO, why="the gate of the fleet is open")
+    permission = answer(says("a", Said.WORSE), rules=Rules(gate=Gate.OPEN))
+    assert permission == Permission(answer=Answer.GO, why="the gate of the fleet is open")
 
 
 def test_a_closed_gate_lets_nobody_go() -> None:
-    leave = answer(*proofs(ENOUGH), rules=Rules(gate=Gate.CLOSED))
-    assert leave == wait("the gate of the fleet is closed")
+    permission = answer(*proofs(ENOUGH), rules=Rules(gate=Gate.CLOSED))
+    assert permission == wait("the gate of the fleet is closed")
 
 
 def test_nobody_goes_while_the_gate_is_not_known() -> None:
-    leave = answer(rules=Rules(gate=Unknown("«opened» is none")))
-    assert leave == wait("the gate of the fleet is not known: «opened» is none")
+    permission = answer(rules=Rules(gate=Unknown("«opened» is none")))
+    assert permission == wait("the gate of the fleet is not known: «opened» is none")
 
 
 # --- one first, then as many as have proven it --------------------------------------------------
@@ -169,16 +169,16 @@ def test_a_note_without_a_cohort_is_for_all_if_it_is_bad_and_for_none_if_it_is_g
 # --- who follows others -------------------------------------------------------------------------
 
 
-def late(*entries: Entry, since: str = "") -> Leave:
+def late(*entries: Entry, since: str = "") -> Permission:
     return ask(board(*entries), "me", NEW, now=at(600), late=3600.0, since=since)
 
 
 def test_a_late_node_waits_until_a_proof_is_old_enough() -> None:
-    follows = wait("this node follows others (fleet.late_seconds), and no proof is old enough")
+    follows = wait("this node follows others (fleet.late_seconds), and no success is old enough")
     assert late() == follows
     assert late(*proofs(ENOUGH, 541)) == follows
     assert late(*proofs(1, 540, like="mlx5")).claims
-    assert late(*proofs(ENOUGH, 540)) == Leave(
+    assert late(*proofs(ENOUGH, 540)) == Permission(
         answer=Answer.GO, why="proven by 16 nodes like this one"
     )
 
@@ -211,13 +211,13 @@ def test_who_is_next_counts_only_for_others_that_call_for_a_reboot(
 @pytest.mark.parametrize("answer", [Answer.WAIT, Answer.FAILED, Answer.AWAY])
 def test_a_no_becomes_a_leave_that_others_learn_of(answer: Answer) -> None:
     told = "by the operator's word, although worker-1 tries it first"
-    assert overruled(Leave(answer=answer, why="worker-1 tries it first")) == turn(told)
+    assert overruled(Permission(answer=answer, why="worker-1 tries it first")) == turn(told)
 
 
 @pytest.mark.parametrize("answer", [Answer.GO, Answer.OFF])
 def test_a_yes_stays_as_it_is(answer: Answer) -> None:
-    leave = Leave(answer=answer, why="w")
-    assert overruled(leave) is leave
+    permission = Permission(answer=answer, why="w")
+    assert overruled(permission) is permission
 
 
 def test_a_proof_without_a_time_never_lasts() -> None:

@@ -5,13 +5,13 @@ import json
 import pytest
 
 from trialboot.core.facts import Unknown
-from trialboot.core.fleet.board import Leave
+from trialboot.core.fleet.board import Permission
 from trialboot.core.fleet.fleetlock import (
     LockServer,
     is_group,
     node_id,
-    parse_leave,
     parse_lock_server,
+    parse_permission,
     request_body,
     why_kept,
 )
@@ -84,8 +84,8 @@ def test_a_request_says_who_asks():
 
 
 def test_only_200_is_a_yes():
-    yes = Leave(answer=Answer.GO, why="the FleetLock server gave this node a slot")
-    assert parse_leave(200, b"") == parse_leave(200, b"anything") == yes
+    yes = Permission(answer=Answer.GO, why="the FleetLock server gave this node a slot")
+    assert parse_permission(200, b"") == parse_permission(200, b"anything") == yes
     assert why_kept(200, b"") == ""
 
 
@@ -99,8 +99,8 @@ def test_only_200_is_a_yes():
     ],
 )
 def test_a_no_has_the_words_of_the_server(raw, words):
-    leave = Leave(answer=Answer.WAIT, why=f"the FleetLock server gives no slot: {words}")
-    assert parse_leave(500, raw) == leave
+    permission = Permission(answer=Answer.WAIT, why=f"the FleetLock server gives no slot: {words}")
+    assert parse_permission(500, raw) == permission
     assert why_kept(500, raw) == words
 
 
@@ -108,7 +108,7 @@ def test_a_no_has_the_words_of_the_server(raw, words):
     "raw", [b"", b"<html>", b"\xff", b"[1]", b"{}", b'{"value": 1}', b"[" * 100_000]
 )
 def test_an_answer_without_words_is_of_no_lock_server(raw):
-    away = Leave(answer=Answer.AWAY, why="no FleetLock server: it answers 502")
-    assert parse_leave(502, raw) == away
+    away = Permission(answer=Answer.AWAY, why="no FleetLock server: it answers 502")
+    assert parse_permission(502, raw) == away
     assert why_kept(502, raw) == "it answers 502"
-    assert parse_leave(308, raw).why.endswith("it answers 308, go elsewhere")
+    assert parse_permission(308, raw).why.endswith("it answers 308, go elsewhere")

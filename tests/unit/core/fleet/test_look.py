@@ -8,8 +8,8 @@ from tests.unit.core.fleet.samples import FIRMWARE, KERNEL, NEW, at, board, says
 from tests.unit.core.fleet.test_own_entry import BLESSED, BROKEN, CLAIM, SOUND, TRYING, others
 from tests.unit.core.trial import test_machine as trials
 from trialboot.core.facts import Unknown
-from trialboot.core.fleet.armed import why_no_leave
-from trialboot.core.fleet.board import Asked, Board, Entry, Leave, Rules
+from trialboot.core.fleet.armed import why_no_permission
+from trialboot.core.fleet.board import Asked, Board, Entry, Permission, Rules
 from trialboot.core.fleet.decision import NEXT_LASTS
 from trialboot.core.fleet.look import Looked, LookResult, find, has_news, known_in, remember
 from trialboot.core.fleet.own_entry import ThisNode
@@ -40,30 +40,35 @@ def late(minutes: int) -> str:
 
 
 def test_who_waits_is_told_whether_a_reboot_would_try_it() -> None:
-    assert look(WAITING).leave.is_given
+    assert look(WAITING).permission.is_given
     taken = look(WAITING, says("worker-1", Said.TRYING))
-    assert (taken.leave.answer, taken.leave.why) == (Answer.WAIT, "worker-1 tries it first")
-    assert look(WAITING, says("worker-1", Said.WORSE)).leave.answer is Answer.FAILED
-    assert look(replace(WAITING, late=7200.0)).leave.answer is Answer.WAIT
+    assert (taken.permission.answer, taken.permission.why) == (
+        Answer.WAIT,
+        "worker-1 tries it first",
+    )
+    assert look(WAITING, says("worker-1", Said.WORSE)).permission.answer is Answer.FAILED
+    assert look(replace(WAITING, late=7200.0)).permission.answer is Answer.WAIT
 
 
 def test_what_the_operator_has_just_taken_back_speaks_against_nothing() -> None:
     failed = says("me", Said.WORSE, 10)
-    assert look(replace(WAITING, claim=CLAIM), failed).leave.answer is Answer.FAILED
+    assert look(replace(WAITING, claim=CLAIM), failed).permission.answer is Answer.FAILED
     forgiven = replace(WAITING, trial=replace(trials.WAITING, forgiven_at=at(30)), claim=CLAIM)
     found = look(forgiven, failed)
-    assert (found.entry, found.leave.is_given) == (None, True)
+    assert (found.entry, found.permission.is_given) == (None, True)
 
 
 def test_what_is_not_known_is_not_asked_for() -> None:
     finding = look(replace(CALLING, wanted=Unknown("not read")))
-    assert finding == LookResult(entry=None, leave=Leave(answer=Answer.WAIT, why="not read"))
+    assert finding == LookResult(
+        entry=None, permission=Permission(answer=Answer.WAIT, why="not read")
+    )
 
 
 def test_where_nothing_waits_the_entry_alone_is_settled() -> None:
     blessed = replace(WAITING, trial=BLESSED, claim=CLAIM, must_call=True)
     finding = look(blessed, TRYING, minute=20)
-    assert (finding.entry, finding.leave.why) == (SOUND, "no change waits here")
+    assert (finding.entry, finding.permission.why) == (SOUND, "no change waits here")
     assert not finding.calls
 
 
@@ -85,11 +90,11 @@ def test_after_an_idle_reboot_a_node_says_that_it_is_next_and_calls() -> None:
 
 def test_only_as_many_call_as_may_go_at_once_but_a_reboot_is_not_held_back() -> None:
     finding = look(CALLING, says("worker-1", Said.NEXT, 50))
-    assert finding.leave.is_given
+    assert finding.permission.is_given
     assert (finding.entry, finding.calls) == (None, False)
 
 
-def test_who_has_no_leave_does_not_call() -> None:
+def test_who_has_no_permission_does_not_call() -> None:
     finding = look(CALLING, says("worker-1", Said.TRYING), NEXT)
     assert (finding.entry, finding.calls) == (NEXT, False)
 
@@ -179,10 +184,10 @@ def test_before_the_trial_knows_this_boot_it_is_not_known_what_runs() -> None:
 
 GO = Asked(
     at=at(1),
-    leave=Leave(answer=Answer.GO, why="this node tries it first"),
+    permission=Permission(answer=Answer.GO, why="this node tries it first"),
     fingerprint=trials.NEW.boot_set.fingerprint,
 )
-NO = replace(GO, leave=Leave(answer=Answer.WAIT, why="worker-1 tries it first"))
+NO = replace(GO, permission=Permission(answer=Answer.WAIT, why="worker-1 tries it first"))
 NOT_YET = "the fleet has not been asked yet whether it may be tried"
 
 
@@ -204,4 +209,4 @@ NOT_YET = "the fleet has not been asked yet whether it may be tried"
 def test_no_answer_is_a_no_once_a_board_was_seen(
     trial: Trial, asked: Asked | None, *, seen: bool, why: str
 ) -> None:
-    assert why_no_leave(trial, asked, seen=seen) == why
+    assert why_no_permission(trial, asked, seen=seen) == why

@@ -9,7 +9,7 @@ from tests.unit.core.fleet.samples import NEW, at
 from tests.unit.core.fleet.test_look import GO, NO
 from tests.unit.core.fleet.test_own_entry import BLESSED, CLAIM
 from tests.unit.core.trial import test_machine as trials
-from trialboot.core.fleet.board import Claim, Leave, Membership
+from trialboot.core.fleet.board import Claim, Membership, Permission
 from trialboot.core.fleet.look import Looked
 from trialboot.core.fleet.looktimes import (
     DAY,
@@ -30,7 +30,7 @@ IDLE = Remembered(
     trial=trials.STEADY, wanted=None, membership=SEEN, asked=None, last=None, share=0.5
 )
 WAITING = replace(IDLE, trial=trials.WAITING, wanted=NEW, asked=NO)
-FAILED = replace(NO, leave=Leave(answer=Answer.FAILED, why="it failed on worker-1"))
+FAILED = replace(NO, permission=Permission(answer=Answer.FAILED, why="it failed on worker-1"))
 MINUTE = 60.0
 
 
@@ -78,7 +78,7 @@ def test_who_waits_asks_again_every_ten_minutes_and_hourly_once_it_has_failed() 
 
 
 def test_where_no_board_is_a_candidate_waits_for_nobody() -> None:
-    off = replace(NO, leave=Leave(answer=Answer.OFF, why="no board"))
+    off = replace(NO, permission=Permission(answer=Answer.OFF, why="no board"))
     known = replace(WAITING, asked=off, membership=replace(SEEN, seen=False))
     assert until_look(known, now=at(61)) > DAY / 2
 

@@ -33,7 +33,7 @@ CLAIM = Claim(fingerprint=trials.NEW.boot_set.fingerprint, candidate=NEW, at=at(
 
 
 def mine(said: Said, minute: int = 0, *parts: str) -> Entry:
-    """Give what this node says of the candidate that had leave."""
+    """Give what this node says of the candidate that had permission."""
     return replace(says("me", said, minute, *parts), boot_set=shown(CLAIM.fingerprint))
 
 
@@ -262,7 +262,7 @@ def me(trial: Trial, claim: Claim | None) -> ThisNode:
 
 
 def goes(trial: Trial, *said: Entry, size: int = 0) -> Entry:
-    """Give what a node says that has leave for the second candidate."""
+    """Give what a node says that has permission for the second candidate."""
     this = replace(me(trial, CLAIM), wanted=SECOND.candidate)
     entry = trying(replace(board(*said), size=size), this, SECOND)
     assert entry is not None

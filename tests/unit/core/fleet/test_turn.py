@@ -1,4 +1,4 @@
-"""A reboot tries the candidate that waits with leave alone, and whatever is in doubt is a no."""
+"""A reboot tries the candidate that waits only with permission; in doubt the answer is no."""
 
 from dataclasses import replace
 
@@ -44,7 +44,7 @@ def test_with_leave_the_candidate_gets_its_one_shot():
 
 
 def test_a_boot_that_somebody_needs_is_no_trial() -> None:
-    """On any node, and also where it had leave."""
+    """On any node, and also where it had permission."""
     words = f"{IDLE}an offline update needs this boot"
     waits = Turn(Move.TAKE_BACK, words)
     needed = replace(NOW, needed_by="an offline update")
@@ -75,7 +75,10 @@ def test_a_boot_that_the_trial_has_not_heard_of_may_be_the_candidates_own() -> N
     ("change", "why"),
     [
         ({"answer": NO}, "worker-1 tries it first"),
-        ({"answer": replace(GO, fingerprint=GOOD.fingerprint)}, "leave was asked for another one"),
+        (
+            {"answer": replace(GO, fingerprint=GOOD.fingerprint)},
+            "permission was asked for another one",
+        ),
         ({"armed": False}, "trialboot is not armed"),
         ({"armed": Unknown("unknown key: mod")}, "unknown key: mod"),
         (
@@ -96,7 +99,9 @@ def test_each_doubt_boots_the_known_good(change, why):
 
 
 def test_without_an_answer_the_machine_may_be_switched_off():
-    words = "the next boot is the known-good 6.1-old, and 6.1-new waits: nobody has given leave"
+    words = (
+        "the next boot is the known-good 6.1-old, and 6.1-new waits: nobody has given permission"
+    )
     turn = take_turn(replace(NOW, answer=None))
     assert turn == Turn(Move.STAY, f"{words} for it")
 
@@ -109,7 +114,7 @@ def test_where_a_reset_may_boot_something_else_nothing_is_promised():
 
 def test_somebodys_one_shot_is_left_alone():
     turn = take_turn(replace(NOW, once=EntryId("old")))
-    words = "the next boot is «old», by somebody's wish, and 6.1-new waits"
+    words = "the next boot is «old», as somebody has set it, and 6.1-new waits"
     assert turn == Turn(Move.STAY, words)
     unread = take_turn(replace(NOW, once=Unknown("grubenv: EIO")))
     assert unread == Turn(Move.STAY, "what the next boot is cannot be read: grubenv: EIO")

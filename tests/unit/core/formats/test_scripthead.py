@@ -32,6 +32,6 @@ def test_what_windows_saves_is_named(head, why):
 def test_the_advice_makes_it_a_script(tmp_path):
     script = tmp_path / "10-a"
     script.write_bytes(MARK + b"#!/bin/sh\r\necho fine\r\n")
-    advice = against_start(script.read_bytes()).partition(": ")[2].removesuffix(" mends it")
+    advice = against_start(script.read_bytes()).partition(": ")[2].removesuffix(" repairs it")
     subprocess.run(["/bin/sh", "-c", f"{advice} {script}"], check=True)
     assert script.read_bytes() == b"#!/bin/sh\necho fine\n"

@@ -175,8 +175,8 @@ def test_what_replaces_the_saved_default_at_the_next_boot_is_seen(
 def test_a_default_that_is_replaced_at_the_next_boot_is_not_ours():
     menu = menu_of(OURS, saved_entry=KNOWN_GOOD, prev_saved_entry=OLD)
     assert against_default(menu) == "the boot loader's default is no longer the known-good"
-    mended = with_saved_default({"saved_entry": KNOWN_GOOD, "prev_saved_entry": OLD}, KNOWN_GOOD)
-    assert against_default(menu_of(OURS, **mended)) == ""
+    repaired = with_saved_default({"saved_entry": KNOWN_GOOD, "prev_saved_entry": OLD}, KNOWN_GOOD)
+    assert against_default(menu_of(OURS, **repaired)) == ""
 
 
 def _entries(*names):

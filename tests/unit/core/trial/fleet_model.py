@@ -8,7 +8,7 @@ from tests.unit.core.trial.model import Model, Step
 from tests.unit.core.trial.world import AT, ORDINARY, SETS, Ability, Family, Nature, World
 from trialboot.core.facts import EntryId
 from trialboot.core.fleet.armed import armed_candidate, still_waits
-from trialboot.core.fleet.board import Asked, Candidate, Claim, Leave, Membership, Waiting
+from trialboot.core.fleet.board import Asked, Candidate, Claim, Membership, Permission, Waiting
 from trialboot.core.fleet.turn import GoingDown, Move, boots_ours, take_turn
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce
 from trialboot.core.trial.events import FALLBACK, Booted, Event, RolledBack
@@ -23,8 +23,8 @@ FAMILIES = (
     Family.UNLEARNED,
     Family.PERSON,
 )
-GO = Leave(answer=Answer.GO, why="its turn")
-WAIT = Leave(answer=Answer.WAIT, why="another one tries it first")
+GO = Permission(answer=Answer.GO, why="its turn")
+WAIT = Permission(answer=Answer.WAIT, why="another one tries it first")
 CLAIMS = {
     name: Claim(fingerprint=kept.fingerprint, candidate=Candidate(parts=(name,), like=""), at=AT)
     for name, kept in SETS.items()
@@ -52,7 +52,7 @@ class FleetModel(Model):
             yield f"no fleet yet; {words}", landmark
 
     def _started(self, world: World) -> World:
-        world = self.goes_down(world, leave=True)[-1][1]
+        world = self.goes_down(world, permission=True)[-1][1]
         return self.start(world) if world.running is None else world
 
     def moves(self, world: World) -> Iterator[Step]:
@@ -63,26 +63,28 @@ class FleetModel(Model):
         yield told, world._replace(seen=not world.seen)
         if world.waiting and world.claim != world.waiting:
             yield "the record of what waits is lost", world._replace(waiting=None)
-        yield from self.goes_down(world, leave=True)
+        yield from self.goes_down(world, permission=True)
         if world.seen:
-            yield from self.goes_down(world, leave=False)
+            yield from self.goes_down(world, permission=False)
 
     # --- a reboot in order ----------------------------------------------------------------------
 
-    def goes_down(self, world: World, *, leave: bool) -> list[Step]:
+    def goes_down(self, world: World, *, permission: bool) -> list[Step]:
         """Reboot as systemd does it: ask, then take. The last step is the one without a cut."""
-        told = f"a reboot {'with' if leave else 'without'} leave"
+        told = f"a reboot {'with' if permission else 'without'} permission"
         decision = self.shelf.decisions[world.stored]
         candidate = armed_candidate(decision)
         found: list[Step] = []
         answer = None
         if candidate and world.armed and self.waits(world):
             answer = Asked(
-                at=AT, leave=GO if leave else WAIT, fingerprint=candidate.boot_set.fingerprint
+                at=AT,
+                permission=GO if permission else WAIT,
+                fingerprint=candidate.boot_set.fingerprint,
             )
-            if leave and world.full:
-                answer = replace(answer, leave=WAIT)  # it cannot be remembered
-            elif leave:
+            if permission and world.full:
+                answer = replace(answer, permission=WAIT)  # it cannot be remembered
+            elif permission:
                 world = world._replace(waiting=candidate.boot_set.kernel)
                 found.append((f"{told}; what waits is on disk, then power cut", self.start(world)))
                 world = world._replace(claim=candidate.boot_set.kernel)
@@ -120,7 +122,7 @@ class FleetModel(Model):
         if world.loader is Ability.NOTHING:
             return [(f"{told}; the loader takes no write", self._down(world, None))]
         same = self.loads(world, candidate.entry) == candidate.boot_set.kernel
-        self.demand(same, "one boot set has leave, and another one is booted")
+        self.demand(same, "one boot set has permission, and another one is booted")
         self.demand(not world.spent, "loop: a candidate that has failed is tried again")
         once = world._replace(once=candidate.entry, stray=False)
         taken = once._replace(waiting=None, spent=True)
@@ -137,11 +139,11 @@ class FleetModel(Model):
         return [*found, (told, self._down(waiting._replace(once=None, stray=False), None))]
 
     def _down(self, world: World, answer: Asked | None) -> World:
-        """Start again after a reboot that has no leave, or for which there was nothing to ask."""
-        asked = answer is not None and answer.leave.is_given
+        """Start again after a reboot without permission, or one that had nothing to ask."""
+        asked = answer is not None and answer.permission.is_given
         ours = world.once is not None and boots_ours(self.trial(world), world.once)
         held = not (world.seen and ours) or asked or world.loader is Ability.NOTHING
-        self.demand(held or world.stray, "a candidate is booted by a reboot without leave")
+        self.demand(held or world.stray, "a candidate is booted by a reboot without permission")
         return self.start(world)
 
     # --- what is read ---------------------------------------------------------------------------

@@ -56,7 +56,7 @@ from trialboot.core.trial.events import (
     RolledBack,
     Seen,
 )
-from trialboot.core.trial.values import AT_REST, Choice, Decision, Trial, needs_no_leave
+from trialboot.core.trial.values import AT_REST, Choice, Decision, Trial, needs_no_permission
 from trialboot.core.words import Outcome, Phase
 
 LATE: Final = tuple(Judgement(at=AT, boot=BEFORE, verdict=v) for v in VERDICTS.values())
@@ -204,7 +204,7 @@ class Laws:
             self.demand(not (after.hold and armed), "armed although the operator holds changes")
         self._check_somebodys(world, event, decision)
         self._check_todo(world, event, decision)
-        self._check_mend(world, before, decision)
+        self._check_repair(world, before, decision)
         self._check_given_up(decision)
 
     def _check_cured(self, world: World, event: Event, decision: Decision) -> None:
@@ -216,7 +216,7 @@ class Laws:
         """Have the word go-alone hold for one candidate, until that is tried."""
         after = decision.trial
         self.demand(
-            after.alone is None or needs_no_leave(after), "the word outlives its candidate"
+            after.alone is None or needs_no_permission(after), "the word outlives its candidate"
         )
         failed = {each.fingerprint for each in after.condemned}
         self.demand(after.alone not in failed, "what failed here goes alone once more")
@@ -301,7 +301,7 @@ class Laws:
         return theirs and SETS[led].fingerprint not in marked
 
     def _check_cordon(self, world: World, before: Trial, decision: Decision) -> None:
-        cordons = any(isinstance(a, Tell) and a.wish.cordoned for a in decision.todo)
+        cordons = any(isinstance(a, Tell) and a.desired.cordoned for a in decision.todo)
         obeyed = not cordons or world.cordons or before.phase not in AT_REST
         self.demand(obeyed, "a verdict at rest cordons, against the policy")
 
@@ -342,12 +342,12 @@ class Laws:
                 case ForgetOnce() | Unpin() | Tell() | Repair() | GiveUp():
                     touched |= isinstance(action, ForgetOnce | Unpin)
 
-    def _check_mend(self, world: World, before: Trial, decision: Decision) -> None:
-        mended = [action.boot_set for action in decision.todo if isinstance(action, Repair)]
+    def _check_repair(self, world: World, before: Trial, decision: Decision) -> None:
+        repaired = [action.boot_set for action in decision.todo if isinstance(action, Repair)]
         other = world.default is None or world.family is Family.VAULT  # until the next look
         there = set(SETS) if other else {world.default}
-        good = all(b == before.known_good and b.kernel in there for b in mended)
-        self.demand(good, "what is mended is not the pinned known-good")
+        good = all(b == before.known_good and b.kernel in there for b in repaired)
+        self.demand(good, "what is repaired is not the pinned known-good")
 
     def _check_given_up(self, decision: Decision) -> None:
         after = decision.trial
@@ -370,7 +370,7 @@ class Laws:
         cleared = world.family is not Family.STICKY
         self.demand(cleared, "loop: a one-shot that the loader cannot clear")
         leave = not self.lacks(world) or tried in trial.allowed
-        self.demand(leave, "what a pre-check refused is to be booted once, without leave")
+        self.demand(leave, "what a pre-check refused is to be booted once, without permission")
 
     def _check_reboot(self, world: World, event: Event, decision: Decision) -> None:
         before, after = self.trial(world), decision.trial

@@ -83,7 +83,7 @@ from trialboot.daemon.performing import may_be_forgotten, overtaking, without_fa
 
 Step = tuple[str, World]
 _DRILL = "a drill"
-RECEIPT = json.dumps({"by": "trialboot", "boot": NOW, "at": AT, "reason": ""})
+OWNERSHIP = json.dumps({"by": "trialboot", "boot": NOW, "at": AT, "reason": ""})
 
 
 class Model(Laws):
@@ -275,14 +275,14 @@ class Model(Laws):
         desired = DesiredState(
             cordoned=world.cordoned, reason="", message="", condition="", boot=NOW, at=AT
         )
-        receipt = {cordon.RECEIPT: RECEIPT} if world.node is Cordon.OURS else {}
+        ownership = {cordon.OWNERSHIP: OWNERSHIP} if world.node is Cordon.OURS else {}
         spec = {} if world.node is Cordon.NONE else {"unschedulable": True}
-        node = {"metadata": {"resourceVersion": "1", "annotations": receipt}, "spec": spec}
+        node = {"metadata": {"resourceVersion": "1", "annotations": ownership}, "spec": spec}
         patch = cordon.decide_cordon(node, desired, NOW, drained=world.drained)
         if patch is None:
             return world
         is_cordoned = patch.get("spec", spec).get("unschedulable")
-        has_receipt = patch["metadata"]["annotations"][cordon.RECEIPT] is not None
+        has_receipt = patch["metadata"]["annotations"][cordon.OWNERSHIP] is not None
         after = Cordon.OURS if has_receipt else Cordon.THEIRS
         return world._replace(node=after if is_cordoned else Cordon.NONE)
 
@@ -700,7 +700,7 @@ class Model(Laws):
 
     def _do(self, world: World, action: Action) -> World:
         match action:
-            case Tell(wish=desired):
+            case Tell(desired=desired):
                 return self.delivered(world._replace(cordoned=desired.cordoned))
             case Reboot(leaving=leaving):
                 return self._reboot(world) if leaving == NOW and world.armed else world

@@ -85,7 +85,7 @@ def test_what_gets_worse_twice_in_one_boot_is_an_event_each_time():
     for at, verdict in enumerate((WORSE, WORSE, SOUND, WORSE)):
         event = replace(trials.judged(verdict), at=f"{at}:00")
         (tell,) = step(trials.STEADY, event, trials.ARMED).todo
-        told = following(told, tell.wish)
+        told = following(told, tell.desired)
         keys += [notice.key for notice in told.notices]
     boot = trials.STEADY.boot[:8]
     assert keys == [f"{boot}-networkworse-{at}:00" for at in (0, 0, 3)]

@@ -35,7 +35,7 @@ def test_no_accident_leads_where_nobody_may_be() -> None:
     assert not explorer.broken, f"{seen}\n{explorer.told()}"
 
 
-def test_no_reboot_tries_a_candidate_that_has_no_leave() -> None:
+def test_no_reboot_tries_a_candidate_that_has_no_permission() -> None:
     explorer = Explorer(model=FleetModel())
     explorer.explore(DEPTH - 2)
     seen = explorer.summary(DEPTH - 2)
@@ -99,17 +99,17 @@ WRONG: Final = {
             "(not event.why) -> True"
         ),
         "a change is armed over somebody's one-shot": (
-            "arming._seen_at_rest: (once := _somebodys(trial, event)) -> False"
+            "arming._seen_at_rest: (once := _foreign_one_shot(trial, event)) -> False"
         ),
         "a candidate stays armed beside somebody's one-shot": (
-            "arming._seen_armed: (once := _somebodys(trial, event)) -> False"
+            "arming._seen_armed: (once := _foreign_one_shot(trial, event)) -> False"
         ),
         "our own one-shot is taken for somebody's": (
-            "arming._somebodys: as_wanted or is_ours(trial, once) or is_condemned(trial, "
+            "arming._foreign_one_shot: as_wanted or is_ours(trial, once) or is_condemned(trial, "
             "once.boot_set) -> as_wanted or is_condemned(trial, once.boot_set)"
         ),
         "observe mode takes somebody's one-shot back": (
-            "arming._released: () if _somebodys(trial, event) else (ForgetOnce(),) -> "
+            "arming._given_back: () if _foreign_one_shot(trial, event) else (ForgetOnce(),) -> "
             "(ForgetOnce(),)"
         ),
         "somebody's one-shot is taken for ours": (
@@ -119,7 +119,7 @@ WRONG: Final = {
     },
     Family.WISHES: {
         "the word go-alone is for each candidate from then on": (
-            "machine._checked: after.alone if needs_no_leave(after) else None -> after.alone"
+            "machine._checked: after.alone if needs_no_permission(after) else None -> after.alone"
         ),
     },
     Family.CNI: {
@@ -220,7 +220,7 @@ class _OneFamilyOfFleet(_OneFamily, FleetModel):
 
 REBOOTED: Final = {
     Family.LIFE: {
-        "a reboot takes what has no leave": (
+        "a reboot takes what has no permission": (
             "turn._against_answer: '' if now.answer.leave.is_given else _told(now.answer) -> ''"
         ),
         "a one-shot from before the fleet stays in the loader": (

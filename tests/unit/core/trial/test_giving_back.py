@@ -56,9 +56,9 @@ def test_what_cannot_be_given_back_is_told_once_and_asked_for_again(
     held = not_given_back(decision, WHY)
     (tell,) = held.todo
     assert isinstance(tell, Tell)
-    assert (tell.wish.message, tell.wish.cordoned) == (WORDS, False)
-    assert [notice.message for notice in tell.wish.notices] in ([], [WORDS])
-    assert all(notice.key.endswith("-held") for notice in tell.wish.notices)
+    assert (tell.desired.message, tell.desired.cordoned) == (WORDS, False)
+    assert [notice.message for notice in tell.desired.notices] in ([], [WORDS])
+    assert all(notice.key.endswith("-held") for notice in tell.desired.notices)
     assert (held.trial.pinned, [moment.text for moment in held.trial.story]) == (True, [WORDS])
     again = replace(held, todo=decision.todo)
     assert not_given_back(again, WHY).trial == held.trial

@@ -94,7 +94,7 @@ STORIES = {
         "a sound, b condemned, c unsure",
     ),
     "the known-good fails too": (STRANDED, "a sound, b condemned, c stranded"),
-    "somebody mends a stranded node": ((*STRANDED, SOUND), "a sound, b condemned, c recovered"),
+    "somebody repairs a stranded node": ((*STRANDED, SOUND), "a sound, b condemned, c recovered"),
     "a candidate never comes up": (NEVER_CAME_UP, "a sound, - condemned, b recovered"),
     "a candidate goes down before it is proven": ((*ON_TRIAL, GOOD), "a sound, b condemned"),
     "a candidate is booted once more": ((*ON_TRIAL, NEW), "a sound, b cut short, c on trial"),

@@ -142,7 +142,7 @@ PIN_AND_TRY = "PinKnownGood good, Keep new, BootOnce new"
 
 def words(action: Action) -> str:
     match action:
-        case Tell(wish=desired):
+        case Tell(desired=desired):
             return "cordon" if desired.cordoned else "uncordon"
         case (
             Keep(boot_set=kept)
@@ -173,7 +173,7 @@ def outcome(trial: Trial, event: Event, policy: Policy = ARMED) -> str:
 
 
 def wish_of(decision: Decision) -> DesiredState:
-    (desired,) = (action.wish for action in decision.todo if isinstance(action, Tell))
+    (desired,) = (action.desired for action in decision.todo if isinstance(action, Tell))
     return desired
 
 
@@ -521,7 +521,7 @@ def test_what_a_pre_check_refuses_is_remembered_once_with_all_objections() -> No
     assert len(told.story) == 2
 
 
-def test_what_this_host_cannot_try_is_told_once_and_no_leave_helps() -> None:
+def test_what_this_host_cannot_try_is_told_once_and_no_permission_helps() -> None:
     both = replace(HINDERED, objections=LACKING.objections)
     decision = step(STEADY, seen(both), ARMED)
     hindered = decision.trial.refused
@@ -641,7 +641,7 @@ def test_what_is_armed_makes_way_for_what_somebody_boots_once() -> None:
     assert step(waiting, seen(NEW, None), ARMED).trial.phase is Phase.ARMED
 
 
-def test_damage_is_told_once_and_mended_each_time() -> None:
+def test_damage_is_told_once_and_repaired_each_time() -> None:
     once = step(STEADY, DAMAGED, ARMED)
     assert last_line(once) == (
         "the known-good is damaged, and is being repaired: /lib/modules/6.1-good is gone"
@@ -1075,7 +1075,7 @@ def test_what_a_pre_check_speaks_against_is_tried_only_with_the_operators_leave(
 @given(TRIALS, EVENTS, POLICIES)
 def test_the_record_knows_the_cordon(trial: Trial, event: Event, policy: Policy) -> None:
     after = step(trial, event, policy)
-    told = [action.wish.cordoned for action in after.todo if isinstance(action, Tell)]
+    told = [action.desired.cordoned for action in after.todo if isinstance(action, Tell)]
     assert after.trial.cordon is [trial.cordon, *told][-1]
 
 

@@ -79,7 +79,7 @@ FIRST = "worker-1 tries it first"
 
 
 @pytest.mark.parametrize(
-    ("made", "no_leave", "why"),
+    ("made", "no_permission", "why"),
     [
         (Trial(phase=Phase.ARMED, candidate=NEW), FIRST, FIRST),
         (Trial(hold=Hold(at="", why="holidays")), "", "the operator holds it (holidays)"),
@@ -88,13 +88,15 @@ FIRST = "worker-1 tries it first"
     ],
 )
 def test_where_the_known_good_boots_without_the_change_there_is_one_reason(
-    made: Trial, no_leave: str, why: str
+    made: Trial, no_permission: str, why: str
 ) -> None:
     pinned = replace(made, pinned=True, known_good=GOOD.boot_set)
     lacking = replace(OUTLOOK, wanted=LACKING, changes=(ELSEWHERE,))
     calm = replace(lacking, changes=(replace(ELSEWHERE, area=Area.KERNEL),))
-    assert reasons(pinned, calm, no_leave=no_leave) == (why,)
-    assert len(reasons(pinned, lacking, no_leave=no_leave)) == 2, "something else boots first"
+    assert reasons(pinned, calm, no_permission=no_permission) == (why,)
+    assert len(reasons(pinned, lacking, no_permission=no_permission)) == 2, (
+        "something else boots first"
+    )
 
 
 BLIND = replace(OUTLOOK, wanted=Unknown("no kernel"), changes=Unknown("no kernel"))

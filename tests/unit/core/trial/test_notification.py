@@ -176,8 +176,8 @@ def test_the_end_of_what_was_bad_is_told_once_all_is_well():
     rebooted = Known(trial=replace(STEADY, judged=None))
     bad = ["known-good-damaged", "network-worse"]
     damaged = replace(well, damage=worse.damage)
-    assert tell_all(well, worse, damaged, well, well) == [*bad, "mended"]
-    assert tell_all(well, worse, rebooted, well) == [*bad, "mended"]
+    assert tell_all(well, worse, damaged, well, well) == [*bad, "resolved"]
+    assert tell_all(well, worse, rebooted, well) == [*bad, "resolved"]
     (told,) = notifications(replace(well, alarmed=True), well, AT)
     assert told.text == "all is well again: the network is sound, and 6.1-good is kept whole"
     unpinned = replace(well, trial=replace(well.trial, pinned=False))

@@ -92,13 +92,13 @@ def test_what_is_not_known_is_told() -> None:
 
 def test_an_armed_candidate_without_leave_waits_and_the_known_good_boots() -> None:
     first = "worker-1 tries it first"
-    assert why_held_back(WAITING, OUTLOOK, no_leave=first) == first
-    assert boots_another(WAITING, OUTLOOK, no_leave=first) is False
+    assert why_held_back(WAITING, OUTLOOK, no_permission=first) == first
+    assert boots_another(WAITING, OUTLOOK, no_permission=first) is False
     newer = replace(OUTLOOK, wanted=OTHER)
-    told = why_held_back(WAITING, newer, no_leave=first)
+    told = why_held_back(WAITING, newer, no_permission=first)
     assert told == "it is not armed yet", "the answer is about what was armed before"
     picked = replace(WAITING, running=OTHER)
-    assert boots_another(picked, OUTLOOK, no_leave=first) is True
+    assert boots_another(picked, OUTLOOK, no_permission=first) is True
 
 
 def test_after_a_failed_trial_nothing_new_is_tried_before_the_known_good_is_proven() -> None:

@@ -185,11 +185,11 @@ class World(NamedTuple):
     stray: bool = False
     """Somebody else has set the one-shot."""
     seen: bool = False
-    """This node has a fleet: a reboot needs leave."""
+    """This node has a fleet: a reboot needs permission."""
     waiting: str | None = None
     """The boot set that waits on disk for a reboot with permission."""
     claim: str | None = None
-    """The boot set that had leave last."""
+    """The boot set that had permission last."""
     tried: bool = False
     """The loader has taken the armed candidate's one-shot: the truth, which nobody can read."""
     spent: bool = False
@@ -287,7 +287,7 @@ def bare(decision: Decision) -> Decision:
 
 def bare_action(action: Action) -> Action:
     match action:
-        case Tell(wish=desired):
+        case Tell(desired=desired):
             return Tell(
                 DesiredState(
                     cordoned=desired.cordoned, reason="", message="", condition="", boot=NOW, at=AT
@@ -305,7 +305,7 @@ def is_pin(todo: tuple[Action, ...]) -> bool:
 
 def gives_back(action: Action) -> bool:
     match action:
-        case Tell(wish=desired):
+        case Tell(desired=desired):
             return not desired.cordoned
         case _:
             return isinstance(action, ForgetOnce | Unpin)

@@ -25,7 +25,7 @@ from tests.unit.core.verify.samples import (
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.checks import compare
 from trialboot.core.verify.contract import NO_AMENDMENTS, Amendments
-from trialboot.core.verify.earlier import BrokenPromise, failures_of, hold_open
+from trialboot.core.verify.earlier import BrokenPromise, failures_of, keep_undecided
 from trialboot.core.verify.facts import Agent, Cni, Gateway, Network, Sysctl
 from trialboot.core.verify.judging import Patience, Sample, judge_samples
 from trialboot.core.verify.verdict import MOST_REASONS, Check, CheckAnswer, Verdict
@@ -198,9 +198,9 @@ def test_a_crash_loop_is_not_over_because_its_logs_or_its_pod_are_gone() -> None
     known: tuple[BrokenPromise, ...] = ()
     for age in (5, 10):
         check, known = follow_agent(known, agent(age, restarts=4))
-        assert (check.answer, check.mends) == (CheckAnswer.FAIL, True)
+        assert (check.answer, check.may_recover) == (CheckAnswer.FAIL, True)
     check, known = follow_agent(known, agent(30))
-    assert (check.answer, check.mends) == (CheckAnswer.NO_VERDICT, True)
+    assert (check.answer, check.may_recover) == (CheckAnswer.NO_VERDICT, True)
     assert check.reasons == ("cilium-agent did not stay up earlier in this boot",)
     assert follow_agent(known, agent(120)) == (Check(name="agents", answer=CheckAnswer.PASS), ())
 
@@ -218,7 +218,7 @@ def test_an_agent_that_had_not_started_yet_has_not_failed() -> None:
 
 def test_of_many_only_the_first_are_told() -> None:
     many = [BrokenPromise("pods", f"{number}") for number in range(MOST_REASONS + 1)]
-    (found,) = hold_open((Check(name="pods", answer=CheckAnswer.PASS),), many)
+    (found,) = keep_undecided((Check(name="pods", answer=CheckAnswer.PASS),), many)
     assert len(found.reasons) == MOST_REASONS + 1
     assert found.reasons[-1] == "... and 1 more of the check «pods»"
     assert len(found.broken) == MOST_REASONS + 1

@@ -343,4 +343,4 @@ def test_a_kernel_that_panics_is_condemned_when_the_loader_comes_back_from_it() 
     )
     assert [c.release for c in decision.trial.condemned] == ["6.1-new"]
     assert not any(isinstance(action, Reboot) for action in decision.todo)
-    assert any(isinstance(action, Tell) and action.wish.cordoned for action in decision.todo)
+    assert any(isinstance(action, Tell) and action.desired.cordoned for action in decision.todo)

@@ -51,7 +51,7 @@ def tried(result: Accepted | RefusedProgram | Unknown, kept: KeptObject = COMPIL
 @pytest.mark.parametrize("kept", [COMPILED, SHIPPED])
 def test_a_refusal_of_what_was_taken_before_is_proof(kept: KeptObject) -> None:
     check = load_check(KEPT, tried(REFUSED, kept), BOOT)
-    assert (check.name, check.answer, check.proof) == ("load", CheckAnswer.FAIL, True)
+    assert (check.name, check.answer, check.conclusive) == ("load", CheckAnswer.FAIL, True)
     (reason,) = check.reasons
     assert reason == (
         f"load test: {kept.name}: program tail_ipv6 is refused by 6.18.5-cloud (E2BIG),"
@@ -77,7 +77,7 @@ def test_what_proves_nothing_is_a_note(
     original = SHIPPED if kept.shipped else COMPILED
     found = replace(tried(result, original), release=release)
     check = load_check(replace(KEPT, objects=(kept,)), found, BOOT)
-    assert (check.answer, check.reasons, check.proof) == (CheckAnswer.PASS, (), False)
+    assert (check.answer, check.reasons, check.conclusive) == (CheckAnswer.PASS, (), False)
     (note,) = check.notes
     assert why in note
 
@@ -208,7 +208,9 @@ def test_one_object_is_no_plural_and_none_is_no_word() -> None:
 
 # --- what the CNI itself shows -------------------------------------------------------------------
 
-REFUSED_CHECK = Check(name="load", answer=CheckAnswer.FAIL, reasons=("too large",), proof=True)
+REFUSED_CHECK = Check(
+    name="load", answer=CheckAnswer.FAIL, reasons=("too large",), conclusive=True
+)
 WHOLE = tuple(
     Check(name=name, answer=CheckAnswer.PASS) for name in ("roles", "pods", "agents", "links")
 )
@@ -223,13 +225,13 @@ def test_a_refusal_is_proof_while_the_cni_is_not_whole(ill: str) -> None:
 
 def test_a_refusal_beside_a_cni_that_is_whole_is_a_note() -> None:
     found = excuse_refusal(REFUSED_CHECK, WHOLE, changed=False)
-    assert (found.answer, found.proof) == (CheckAnswer.PASS, False)
+    assert (found.answer, found.conclusive) == (CheckAnswer.PASS, False)
     assert found.notes == ("too large (the CNI is whole without it)",)
 
 
 def test_a_refusal_of_what_the_cni_no_longer_is_is_a_note() -> None:
     found = excuse_refusal(REFUSED_CHECK, (), changed=True)
-    assert (found.answer, found.proof) == (CheckAnswer.PASS, False)
+    assert (found.answer, found.conclusive) == (CheckAnswer.PASS, False)
     assert found.notes == ("too large (the CNI itself was changed since)",)
 
 

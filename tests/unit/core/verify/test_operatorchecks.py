@@ -55,7 +55,7 @@ def said(
     results: tuple[OperatorCheck, ...],
 ) -> tuple[CheckAnswer, tuple[str, ...], tuple[str, ...]]:
     check = operator_check(results)
-    assert (check.name, check.proof) == ("operator", False)
+    assert (check.name, check.conclusive) == ("operator", False)
     return check.answer, check.reasons, check.notes
 
 

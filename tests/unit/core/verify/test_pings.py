@@ -117,7 +117,7 @@ def test_pings_and_the_targets_of_the_operator_do_not_mix() -> None:
         "ping pods IPv4 nginx",
     )
     found = proof_check(replace(both, pings=(mute("coredns"),)), learned)
-    assert (found.answer, found.proof, len(found.reasons)) == (CheckAnswer.FAIL, False, 1)
+    assert (found.answer, found.conclusive, len(found.reasons)) == (CheckAnswer.FAIL, False, 1)
     assert proof_check(Proof(pods=(), pings=(DNS,)), learned).notes == ()
 
 

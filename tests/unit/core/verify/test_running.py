@@ -87,7 +87,7 @@ def test_services_are_judged(
 ) -> None:
     check = unit_check(units, refusals)
     assert (check.name, check.notes) == ("units", ())
-    assert (check.answer, check.reasons, check.proof) == found
+    assert (check.answer, check.reasons, check.conclusive) == found
 
 
 def test_what_the_operator_has_not_named_is_no_pass() -> None:

@@ -13,8 +13,10 @@ PASS = Check(name="roles", answer=CheckAnswer.PASS)
 NOTED = Check(name="roles", answer=CheckAnswer.PASS, notes=("new eBPF x",))
 GROWN = Check(name="roles", answer=CheckAnswer.PASS, state="2 roles")
 FAIL = Check(name="links", answer=CheckAnswer.FAIL, reasons=("link eth0 is gone",))
-PROOF = Check(name="units", answer=CheckAnswer.FAIL, reasons=("refused",), proof=True)
-MENDS = Check(name="agents", answer=CheckAnswer.FAIL, reasons=("does not stay up",), mends=True)
+PROOF = Check(name="units", answer=CheckAnswer.FAIL, reasons=("refused",), conclusive=True)
+RECOVERS = Check(
+    name="agents", answer=CheckAnswer.FAIL, reasons=("does not stay up",), may_recover=True
+)
 WAITS = Check(
     name="pods",
     answer=CheckAnswer.NO_VERDICT,
@@ -59,25 +61,25 @@ STORIES: dict[str, tuple[list[Sample], Outcome | None]] = {
     ),
     "it came and stayed": (samples((60, WAITS), (70, PASS), (100, PASS)), Outcome.SOUND),
     "sound at the deadline": (samples((570, PASS), (600, PASS)), Outcome.SOUND),
-    "what mends gets overtime": (samples((600, MENDS), (749, MENDS)), None),
-    "and no more": (samples((700, MENDS), (750, MENDS)), Outcome.WORSE),
-    "it has mended, and has yet to stay so": (samples((700, MENDS), (720, PASS)), None),
-    "it has mended": (samples((690, MENDS), (700, PASS), (730, PASS)), Outcome.SOUND),
-    "pods did not come, and what mends has mended": (
-        samples((590, MENDS), (600, WAITS), (630, WAITS)),
+    "what repairs gets overtime": (samples((600, RECOVERS), (749, RECOVERS)), None),
+    "and no more": (samples((700, RECOVERS), (750, RECOVERS)), Outcome.WORSE),
+    "it has repaired, and has yet to stay so": (samples((700, RECOVERS), (720, PASS)), None),
+    "it has repaired": (samples((690, RECOVERS), (700, PASS), (730, PASS)), Outcome.SOUND),
+    "pods did not come, and what repairs has repaired": (
+        samples((590, RECOVERS), (600, WAITS), (630, WAITS)),
         Outcome.SOUND,
     ),
-    "it came to be broken": (samples((590, FAIL), (610, MENDS), (640, FAIL)), Outcome.UNSURE),
+    "it came to be broken": (samples((590, FAIL), (610, RECOVERS), (640, FAIL)), Outcome.UNSURE),
     "it is broken after a sample that took long": (
         samples((560, OPEN), (600, FAIL)),
         Outcome.UNSURE,
     ),
-    "it is broken beside what mends": (
-        [Sample(at=at, checks=(FAIL, MENDS)) for at in (570, 600)],
+    "it is broken beside what repairs": (
+        [Sample(at=at, checks=(FAIL, RECOVERS)) for at in (570, 600)],
         Outcome.WORSE,
     ),
-    "what was waited for did not come, and something mends": (
-        [Sample(at=at, checks=(WAITS, MENDS)) for at in (570, 600)],
+    "what was waited for did not come, and something repairs": (
+        [Sample(at=at, checks=(WAITS, RECOVERS)) for at in (570, 600)],
         None,
     ),
     "unsettled at the deadline": (samples((570, GROWN), (600, PASS)), Outcome.UNSURE),
@@ -117,7 +119,7 @@ def test_patience_ends_as_told(story: list[Sample], outcome: Outcome | None) -> 
 
 
 def test_a_passing_check_marked_as_proof_proves_nothing() -> None:
-    odd = Check(name="units", answer=CheckAnswer.PASS, proof=True)
+    odd = Check(name="units", answer=CheckAnswer.PASS, conclusive=True)
     assert judge_samples(samples((60, odd)), PATIENCE) is None
 
 

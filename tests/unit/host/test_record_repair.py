@@ -8,7 +8,7 @@ import pytest
 from tests.fakes.folder import folder_host
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
-from trialboot.host import mending, records
+from trialboot.host import record_repair, records
 from trialboot.host.door import Host
 from trialboot.nextboot.rehearsed import RECORD
 from trialboot.writers import store
@@ -62,10 +62,10 @@ def test_a_lost_record_is_read_from_its_copy_and_written_anew(
         file_of(host).write_text(damage)
     assert records.load(host, REACHED, WORDS) == ("a", "b")
 
-    text = mending.mend(host, REACHED, WORDS)
+    text = record_repair.repair(host, REACHED, WORDS)
     assert text.endswith("; its copy took its place")
     assert records.load_file(file_of(host), WORDS, "") == ("a", "b")
-    (told,) = mending.losses(host)
+    (told,) = record_repair.losses(host)
     assert told == f"{text}. Nothing else is lost: look for errors of this disk"
     aside = [path.read_text() for path in records.set_aside_files(host, REACHED)]
     assert aside == ([] if damage is None else [damage]), "what could not be read is kept"
@@ -74,16 +74,16 @@ def test_a_lost_record_is_read_from_its_copy_and_written_anew(
 def test_a_whole_record_gets_the_copy_that_an_older_release_did_not_write(host: Host) -> None:
     records.save(host, REACHED, ("new",))
     file_of(host).write_bytes(records.as_record(("older release",)))
-    assert mending.mend(host, REACHED, WORDS) == ""
+    assert record_repair.repair(host, REACHED, WORDS) == ""
     assert copy_of(host).read_bytes() == file_of(host).read_bytes()
-    assert mending.losses(host) == ()
+    assert record_repair.losses(host) == ()
 
 
 def test_a_copy_that_the_disk_does_not_give_is_written_anew(host: Host) -> None:
     records.save(host, REACHED, ("a",))
     copy_of(host).unlink()
     copy_of(host).symlink_to("/proc/self/mem")  # reading it fails with EIO
-    assert mending.mend(host, REACHED, WORDS) == ""
+    assert record_repair.repair(host, REACHED, WORDS) == ""
     assert copy_of(host).read_bytes() == file_of(host).read_bytes()
 
 
@@ -91,7 +91,7 @@ def test_what_cannot_be_read_anywhere_stays_unknown_and_where_it_is(host: Host) 
     records.save(host, REACHED, ("a",))
     file_of(host).write_text("{")
     copy_of(host).write_text("[")
-    assert mending.mend(host, REACHED, WORDS, from_older=True) == ""
+    assert record_repair.repair(host, REACHED, WORDS, from_older=True) == ""
     found = records.load(host, REACHED, WORDS)
     assert isinstance(found, Unknown)
     assert found.why.startswith(f"{REACHED}: ")
@@ -114,8 +114,8 @@ def test_where_all_is_gone_the_newest_file_counts_that_can_be_read_again(host: H
         records.save(host, f"{REACHED}.unreadable-{time}T000000Z", words)
     newest = file_of(host, f"{REACHED}.unreadable-20260401T000000Z")
     newest.write_text("{")
-    assert mending.mend(host, REACHED, WORDS) == ""
-    assert mending.mend(host, REACHED, WORDS, from_older=True) == (
+    assert record_repair.repair(host, REACHED, WORDS) == ""
+    assert record_repair.repair(host, REACHED, WORDS, from_older=True) == (
         f"{REACHED} was gone; reached.json.unreadable-20260301T000000Z took its place"
     )
     assert records.load(host, REACHED, WORDS) == ("new",)
@@ -125,12 +125,12 @@ def test_where_all_is_gone_the_newest_file_counts_that_can_be_read_again(host: H
 def test_what_is_there_wins_over_what_was_set_aside(host: Host) -> None:
     records.save(host, f"{REACHED}.unreadable-20990101T000000Z", ("set aside",))
     records.save(host, REACHED, ("present",))
-    assert mending.mend(host, REACHED, WORDS, from_older=True) == ""
+    assert record_repair.repair(host, REACHED, WORDS, from_older=True) == ""
     assert records.load(host, REACHED, WORDS) == ("present",)
 
 
 def test_without_any_file_there_is_no_record(host: Host) -> None:
-    assert mending.mend(host, REACHED, WORDS, from_older=True) == ""
+    assert record_repair.repair(host, REACHED, WORDS, from_older=True) == ""
     assert records.load(host, REACHED, WORDS) is None
 
 
@@ -147,31 +147,31 @@ def test_a_disk_that_takes_nothing_is_an_error_and_the_copy_is_still_read(host: 
     file_of(host).unlink()
     file_of(host).with_name(".reached.json.draft").mkdir()
     with pytest.raises(StoreError, match=r"reached\.json cannot be written anew: "):
-        mending.mend(host, REACHED, WORDS)
+        record_repair.repair(host, REACHED, WORDS)
     assert records.load(host, REACHED, WORDS) == ("a",)
 
 
 # --- what is told -------------------------------------------------------------------------------
 
 
-def test_a_mended_record_is_told_for_a_day_and_a_lost_one_until_there_is_one_again(
+def test_a_repaired_record_is_told_for_a_day_and_a_lost_one_until_there_is_one_again(
     host: Host, tmp_path: Path
 ) -> None:
-    mending.tell(host, REACHED, "mended", is_mended=True)
-    mending.tell(host, store.CONTRACTS, "lost")
-    assert mending.losses(host) == ("lost", "mended")
-    up(tmp_path, 100 + mending.SHOWN + 1)
-    assert mending.losses(host) == ("lost",)
-    mending.forget(host, store.CONTRACTS)
-    assert mending.losses(host) == ()
+    record_repair.tell(host, REACHED, "repaired", is_repaired=True)
+    record_repair.tell(host, store.CONTRACTS, "lost")
+    assert record_repair.losses(host) == ("lost", "repaired")
+    up(tmp_path, 100 + record_repair.SHOWN + 1)
+    assert record_repair.losses(host) == ("lost",)
+    record_repair.forget(host, store.CONTRACTS)
+    assert record_repair.losses(host) == ()
 
 
-def test_a_mended_record_is_not_forgotten_at_once(host: Host) -> None:
-    mending.tell(host, REACHED, "mended", is_mended=True)
-    mending.forget(host, REACHED)
-    assert mending.losses(host) == ("mended",)
+def test_a_repaired_record_is_not_forgotten_at_once(host: Host) -> None:
+    record_repair.tell(host, REACHED, "repaired", is_repaired=True)
+    record_repair.forget(host, REACHED)
+    assert record_repair.losses(host) == ("repaired",)
 
 
 def test_what_cannot_be_told_stops_nothing(tmp_path: Path) -> None:
-    mending.tell(folder_host(tmp_path), REACHED, "without an uptime")
+    record_repair.tell(folder_host(tmp_path), REACHED, "without an uptime")
     assert list(tmp_path.iterdir()) == []

@@ -26,13 +26,13 @@ def work(host: Host) -> None:
         if _has_written(host):
             raise
     finally:
-        aptprotection.release(host)
+        aptprotection.unprotect(host)
 
 
 def _take_again_later(host: Host) -> None:
     """Record that the known-good becomes the default first, if we are installed again.
 
-    The record stays, and with it what was condemned: that may be what the host boots by itself.
+    The record stays, and with it what has failed: that may be what the host boots by itself.
     """
     record = store.read_decision(host)
     if not isinstance(record, Decision) or not record.trial.pinned:
@@ -50,13 +50,13 @@ def _give_back(host: Host) -> None:
     if isinstance(loader, Unknown):
         raise LoaderError(loader.why)
     try:
-        if not _is_somebodys(menu, store.read_decision(host)):
+        if not _is_foreign_one_shot(menu, store.read_decision(host)):
             loader.forget_once()
     finally:
         loader.remove()  # even if the one-shot cannot be deleted
 
 
-def _is_somebodys(menu: Menu | Unknown, record: Decision | Unknown | None) -> bool:
+def _is_foreign_one_shot(menu: Menu | Unknown, record: Decision | Unknown | None) -> bool:
     """Return whether somebody else has set the one-shot, as far as that is known."""
     if not isinstance(record, Decision):
         return False
@@ -77,4 +77,4 @@ def _has_written(host: Host) -> bool:
 
 
 if __name__ == "__main__":
-    sys.exit(service.run("release", work))
+    sys.exit(service.run("uninstall", work))

@@ -17,7 +17,7 @@ from trialboot.host.door import Host
 from trialboot.host.files import errors_as, write_durably
 
 SHOWN: Final = 86400.0
-"""Seconds for which a loss that is mended is told."""
+"""Seconds for which a loss that is repaired is told."""
 _LOSSES: Final = f"{places.RUN}/losses"
 _T = TypeVar("_T")
 
@@ -29,10 +29,10 @@ class Loss:
     text: str
     uptime: float
     """When it was found, in seconds since the kernel started."""
-    is_mended: bool
+    is_repaired: bool
 
 
-def mend(host: Host, path: str, kind: type[_T], *, from_older: bool = False) -> str:
+def repair(host: Host, path: str, kind: type[_T], *, from_older: bool = False) -> str:
     """Write a record anew if it is gone or cannot be read; return what has happened, or nothing.
 
     It comes from its copy. Where both are gone, `from_older` also takes the newest file that was
@@ -55,7 +55,9 @@ def mend(host: Host, path: str, kind: type[_T], *, from_older: bool = False) -> 
         write_durably(host.path(path), content)
     records.write_copy(host, path, content)
     text += f"; {'its copy' if is_copy else source.name} took its place"
-    tell(host, path, f"{text}. Nothing else is lost: look for errors of this disk", is_mended=True)
+    tell(
+        host, path, f"{text}. Nothing else is lost: look for errors of this disk", is_repaired=True
+    )
     return text
 
 
@@ -83,30 +85,30 @@ def _readable(host: Host, path: str, kind: type[_T], *, from_older: bool) -> Ite
 # --- what is told of it -------------------------------------------------------------------------
 
 
-def tell(host: Host, path: str, text: str, *, is_mended: bool = False) -> None:
+def tell(host: Host, path: str, text: str, *, is_repaired: bool = False) -> None:
     """Store for the daemon what has happened to a record. It never raises: nothing hangs on it."""
     with suppress(HostError, StoreError):
-        loss = Loss(text=text, uptime=host.uptime(), is_mended=is_mended)
+        loss = Loss(text=text, uptime=host.uptime(), is_repaired=is_repaired)
         records.save(host, _loss_of(path), loss, mode=0o644)
 
 
 def forget(host: Host, path: str) -> None:
     """Delete the note that a record is lost: there is one again."""
     found = records.load(host, _loss_of(path), Loss)
-    if isinstance(found, Loss) and not found.is_mended:
+    if isinstance(found, Loss) and not found.is_repaired:
         with suppress(StoreError):
             records.remove(host, _loss_of(path))
 
 
 def losses(host: Host) -> tuple[str, ...]:
-    """Return what is to be told of records now; of one that is mended, for a day."""
+    """Return what is to be told of records now; of one that is repaired, for a day."""
     notes = sorted(host.path(_LOSSES).glob("*"))
     found = (records.load_file(note, Loss, note.name) for note in notes)
     now = host.uptime()
     return tuple(
         loss.text
         for loss in found
-        if isinstance(loss, Loss) and not (loss.is_mended and now - loss.uptime > SHOWN)
+        if isinstance(loss, Loss) and not (loss.is_repaired and now - loss.uptime > SHOWN)
     )
 
 
