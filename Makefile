@@ -81,8 +81,8 @@ format: set-up  ## format the code as the linters want it
 picture: set-up  ## play the incident on a virtual machine, and draw its terminal: docs/incident.svg
 	$(RUN) -m tests.vm.picture
 
-renew: PLACE = tests/unit/screens tests/unit/scenarios tests/unit/packaging/test_completions.py tests/unit/packaging/test_package_hook.py tests/unit/test_architecture.py
-renew: set-up  ## write anew what tests compare with the program: screens, completions, a diagram; read the difference
+renew: PLACE = tests/unit/screens tests/unit/scenarios tests/unit/packaging/test_completions.py tests/unit/packaging/test_package_hook.py tests/unit/test_architecture.py tests/unit/test_documents.py
+renew: set-up  ## write anew what tests compare with the program: screens, completions, the table of metrics, a diagram; read the difference
 	TRIALBOOT_RENEW=1 $(PYTHON) -m pytest -q --numprocesses=2 --dist=loadfile -m "not hypothesis and not deep" $(PLACE)
 
 bench: set-up  ## what trialboot costs, beside its peers: a table, and build/bench.json

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.recorded import compare
+from tests.unit.recorded import compare_block
 from trialboot.core.trial.machine import LEGAL
 
 ROOT = Path(__file__).parents[2]
@@ -80,9 +80,6 @@ def test_the_daemon_keeps_no_boot_loader_in_memory() -> None:
 
 
 def test_the_diagram_in_the_documentation_is_the_table() -> None:
-    page = ROOT / "docs/architecture.md"
-    before, begin, rest = page.read_text(encoding="utf-8").partition("<!-- phases:begin -->\n")
-    _, end, after = rest.partition("<!-- phases:end -->")
     moves = "".join(f"    {one} --> {other}: {word}\n" for (one, other), word in LEGAL.items())
     drawn = f"```mermaid\nstateDiagram-v2\n    [*] --> steady\n{moves}```\n"
-    compare(page, f"{before}{begin}{drawn}{end}{after}")
+    compare_block(ROOT / "docs/architecture.md", "phases", drawn)

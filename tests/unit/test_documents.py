@@ -12,6 +12,7 @@ from typing import Any, Final
 
 import pytest
 
+from tests.unit.recorded import compare_block
 from trialboot import __version__
 from trialboot.cli import commands as cli
 from trialboot.config import Config
@@ -145,29 +146,18 @@ def test_every_exit_code_is_told() -> None:
     assert {str(e.exit_code) for e in made if issubclass(e, TrialbootError)} <= told
 
 
-def empty_state() -> dict[str, Any]:
-    view = report.View(
-        at="",
-        mode="observe",
-        trial=Trial(),
-        outlook=None,
-        desires_cordon=False,
-        delivered=None,
-        waiting=False,
-        trouble=(),
-        counters={},
-    )
-    return report.state_of(view)
-
-
 def test_every_key_of_the_state_is_told() -> None:
-    assert named(section(page("docs/man/trialboot.1.md"), "STATE")) == set(empty_state())
+    state = report.state_of(report.View(at="", mode="observe", trial=Trial(), outlook=None))
+    assert named(section(page("docs/man/trialboot.1.md"), "STATE")) == set(state)
 
 
-def test_every_metric_is_told() -> None:
-    told = named(section(page("docs/operations/metrics.md"), "Metrics"))
-    lines = metrics.render(empty_state(), 0.0).decode().splitlines()
-    assert told == {line.split()[2] for line in lines if line.startswith("# TYPE ")}
+def test_the_table_of_metrics_is_that_of_the_program() -> None:
+    rows = "".join(
+        f"| `{one.name}` | {', '.join(f'`{label}`' for label in one.labels)} | {one.says} |\n"
+        for one in metrics.METRICS
+    )
+    table = f"| metric | labels | says |\n|---|---|---|\n{rows}"
+    compare_block(ROOT / "docs/operations/metrics.md", "metrics", table)
 
 
 def test_every_message_id_is_told() -> None:

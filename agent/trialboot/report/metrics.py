@@ -1,11 +1,13 @@
 """Renders the metrics page from the state file. A scrape only reads a file.
 
+Each metric is a row of `METRICS`, from which `make renew` writes the table of the manual.
+
 The daemon stores its counters, so a restart does not reset them. All values of a label with fixed
 values are exported from the start, so that `increase()` begins at zero.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import Any, Final, NamedTuple
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, Final, NamedTuple, TypeAlias
 
 from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
@@ -19,6 +21,11 @@ from trialboot.core.verify.checkname import CheckName
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.core.words import Level, Outcome, Phase, Risk
 
+_State: TypeAlias = Mapping[str, Any]
+"""The state file. Right after an upgrade it is that of the last release, without newer keys."""
+_Samples: TypeAlias = Mapping[tuple[str, ...], float]
+"""A number for each combination of a metric's labels."""
+
 CHECKS: Final = tuple(
     check for check in CheckName if check not in {CheckName.HEALTHY, CheckName.CONTRACT}
 )
@@ -26,6 +33,18 @@ CHECKS: Final = tuple(
 MOST_CONDEMNED: Final = 8
 """How many releases of failed boot sets are exported. A node remembers all of them."""
 _ANSWERS: Final = {str(CheckAnswer.PASS): 1.0, str(CheckAnswer.FAIL): 0.0}
+_ENDS: Final = ("blessed", "condemned", "recovered", "stranded")
+
+
+class Metric(NamedTuple):
+    """A gauge, or a counter if its name ends with `_total`."""
+
+    name: str
+    says: str
+    """Its help text, and its line in the manual."""
+    read: Callable[[_State], _Samples | float | None]
+    """What is not known has no sample, and is never 0."""
+    labels: tuple[str, ...] = ()
 
 
 class _Page(NamedTuple):
@@ -34,219 +53,255 @@ class _Page(NamedTuple):
     collect: Callable[[], Iterable[Any]]
 
 
-def render(state: Mapping[str, Any], now: float) -> bytes:
+def render(state: _State, now: float) -> bytes:
     """Return the page in the text format of Prometheus; `now` is Unix time in seconds."""
-    families = [
-        *_names(state),
-        *_phases(state),
-        *_checks(state["verdict"] or {}),
-        *_next_boot(state, state["next"] or {}),
-        *_numbers(state),
-        *_counters(state["counters"]),
-        _gauge("trialboot_rendered_timestamp_seconds", "When this page was written", now),
-    ]
+    families = [_family(metric, {**state, "now": now}) for metric in METRICS]
     registry = CollectorRegistry()
     registry.register(_Page(collect=lambda: families))
     page: bytes = generate_latest(registry)
     return page
 
 
-def _gauge(name: str, text: str, value: float | None) -> Any:
-    """Return a gauge without labels. What is not known has no sample, and is never 0."""
-    return _gauge_by((), name, text, {} if value is None else {(): value})
-
-
-def _gauge_by(
-    labels: Iterable[str], name: str, text: str, samples: Mapping[tuple[str, ...], float]
-) -> Any:
-    """Return a gauge with a sample for each value of its labels."""
-    family = GaugeMetricFamily(name, text, labels=[*labels])
+def _family(metric: Metric, state: _State) -> Any:
+    kind = CounterMetricFamily if metric.name.endswith("_total") else GaugeMetricFamily
+    family = kind(metric.name, metric.says, labels=[*metric.labels])
+    found = metric.read(state)
+    samples = {(): found} if isinstance(found, int | float) else found or {}
     for values, number in samples.items():
         family.add_metric([*map(one_line, values)], number)
     return family
 
 
-def _one_of(values: type[Word], current: str | None, label: str, name: str, text: str) -> Any:
-    """Return a gauge for each possible value: 1 for the current one, 0 for the others."""
-    return _gauge_by([label], name, text, {(str(value),): value == current for value in values})
+# --- values -------------------------------------------------------------------------------------
 
 
-def _names(state: Mapping[str, Any]) -> Iterator[Any]:
-    """Yield what has names instead of numbers: kernel releases, and the version."""
-    labels = {
-        "version": state["version"],
-        "mode": state["mode"],
-        "running": (state["running"] or {}).get("release", ""),
-        "known_good": (state["known_good"] or {}).get("release", ""),
-    }
-    text = "What runs and what it would go back to"
-    yield _gauge_by(labels, "trialboot_info", text, {tuple(labels.values()): 1})
-    # Of failed ones the newest, so that the number of series is limited.
-    condemned = dict.fromkeys(item["release"] for item in reversed(state["condemned"]))
+def _at(state: _State, *keys: str) -> Any:
+    """Return what is below some keys; None if one of them is missing or null."""
+    value: Any = state
+    for key in keys:
+        value = (value or {}).get(key)
+    return value
+
+
+def _one_of(values: type[Word], current: str | None) -> _Samples:
+    """Return a sample for each possible value: 1 for the current one, 0 for the others."""
+    return {(str(value),): value == current for value in values}
+
+
+def _info(state: _State) -> _Samples:
+    releases = (_at(state, name, "release") or "" for name in ("running", "known_good"))
+    return {(state["version"], state["mode"], *releases): 1}
+
+
+def _boot_sets(state: _State) -> _Samples:
+    failed = dict.fromkeys(item["release"] for item in reversed(state["condemned"]))
     releases = {
         "candidate": [state["candidate"]["release"]] if state["candidate"] else [],
-        "condemned": list(condemned)[:MOST_CONDEMNED],
+        "condemned": list(failed)[:MOST_CONDEMNED],
         "refused": [state["refused"]["release"]] if state["refused"] else [],
     }
-    yield _gauge_by(
-        ("state", "release"),
-        "trialboot_boot_set_info",
-        "Kernel releases of the candidate, and of failed and refused boot sets",
-        {(name, release): 1 for name, found in releases.items() for release in found},
-    )
+    return {(name, release): 1 for name, found in releases.items() for release in found}
 
 
-def _phases(state: Mapping[str, Any]) -> Iterator[Any]:
-    yield _one_of(
-        Phase,
-        state["phase"],
-        "phase",
-        "trialboot_phase",
-        "Phase of the trial, 1 for the one it is in",
-    )
-    yield _one_of(
-        Outcome,
-        (state["verdict"] or {}).get("outcome"),
-        "outcome",
-        "trialboot_verdict",
-        "Verdict on this boot, all 0 while there is none",
-    )
-    yield _one_of(
-        Level,
-        ((state["next"] or {}).get("protection") or {}).get("level"),
-        "level",
-        "trialboot_protection",
-        "What this host can survive",
-    )
-    yield _one_of(
-        State,
-        (state["transactions"] or [{}])[-1].get("state"),
-        "state",
-        "trialboot_last_package_transaction",
-        "State of the newest package transaction, all 0 while there is none",
-    )
-    # A node without a rollout board has none; the state of an older version lacks the key.
+def _check_success(state: _State) -> _Samples:
+    answers = _at(state, "verdict", "checks") or {}
+    return {(c,): _ANSWERS[answers[c]] for c in CHECKS if answers.get(c) in _ANSWERS}
+
+
+def _check_undecided(state: _State) -> _Samples:
+    verdict = state["verdict"] or {}
+    if "undecided" not in verdict:  # 0.2.0 has no such key
+        return {}
+    busy = [c for c in CHECKS if c in verdict["checks"] and c not in verdict["idle"]]
+    return {(check,): check in verdict["undecided"] for check in busy}
+
+
+def _verified_instructions(state: _State) -> _Samples:
+    largest = _at(state, "verdict", "headroom") or ()
+    return {(size["program"],): size["verified_instructions"] for size in largest}
+
+
+def _changes(state: _State) -> int | None:
+    rows = _at(state, "next", "changes")
+    return None if rows is None else len(rows)
+
+
+def _risks(state: _State) -> _Samples:
+    rows = _at(state, "next", "changes")
+    risks = () if rows is None else Risk
+    return {(str(risk),): sum(row["risk"] == risk for row in rows) for risk in risks}
+
+
+def _fleet_answer(state: _State) -> _Samples:
+    # A node without a rollout board has null; the state of an older version lacks the key.
     has_none = "fleet" in state and state["fleet"] is None
-    yield _one_of(
-        words.Answer,
-        words.Answer.OFF if has_none else (state.get("fleet") or {}).get("answer"),
-        "answer",
-        "trialboot_fleet",
-        "The fleet's last answer, all 0 while it was not asked in this boot",
-    )
+    return _one_of(words.Answer, words.Answer.OFF if has_none else _at(state, "fleet", "answer"))
 
 
-def _checks(verdict: Mapping[str, Any]) -> Iterator[Any]:
-    answers = verdict.get("checks", {})
-    undecided: Any = verdict.get("undecided")
-    known = [check for check in CHECKS if check in answers]
-    yield _gauge_by(
-        ["check"],
+def _fleet_silence(state: _State) -> float | None:
+    since = _at(state, "fleet", "trying_since")  # that node may have ended its trial since
+    return max(0.0, seconds_since(since, state["fleet"]["at"])) if since else None
+
+
+# --- the metrics, in the order of the page and the manual ---------------------------------------
+
+METRICS: Final = (
+    Metric(
+        "trialboot_info",
+        "What runs and what it would go back to",
+        _info,
+        ("version", "mode", "running", "known_good"),
+    ),
+    Metric(
+        "trialboot_boot_set_info",
+        "1 for the kernel release of each boot set that is `candidate`, `condemned` (the newest "
+        "eight releases) or `refused`; absent if none is",
+        _boot_sets,
+        ("state", "release"),
+    ),
+    Metric(
+        "trialboot_phase",
+        "1 for the phase that the trial is in",
+        lambda state: _one_of(Phase, state["phase"]),
+        ("phase",),
+    ),
+    Metric(
+        "trialboot_verdict",
+        "1 for the verdict on this boot; all 0 while there is none",
+        lambda state: _one_of(Outcome, _at(state, "verdict", "outcome")),
+        ("outcome",),
+    ),
+    Metric(
+        "trialboot_boot_duration_seconds",
+        "From power-on to the first verdict on this boot, with a BIOS from the kernel's start; "
+        "absent while there is none",
+        lambda state: state.get("boot_duration_seconds"),
+    ),
+    Metric(
+        "trialboot_out_of_service_seconds",
+        "From the order to reboot into a trial to the uncordon, by the API server's clock, if "
+        "that was in this boot; absent if not known, as when the API server was away",
+        lambda state: state.get("out_of_service_seconds"),
+    ),
+    Metric(
+        "trialboot_protection",
+        "1 for what this host can survive; all 0 while it is not known",
+        lambda state: _one_of(Level, _at(state, "next", "protection", "level")),
+        ("level",),
+    ),
+    Metric(
         "trialboot_check_success",
-        "Last answer of a check on this boot: 1 pass, 0 fail; absent if it is not known",
-        {(check,): _ANSWERS[answers[check]] for check in known if answers[check] in _ANSWERS},
-    )
-    if undecided is None:  # 0.2.0 has no such key
-        known = []
-    yield _gauge_by(
-        ["check"],
+        "Last answer of a check on this boot: 1 pass, 0 fail; absent if it is not known, or if "
+        "the check is off or had nothing to look at",
+        _check_success,
+        ("check",),
+    ),
+    Metric(
         "trialboot_check_undecided",
-        "1 if a check could not try or decide all that it should, 0 if it could; absent if idle",
-        {(check,): check in undecided for check in known if check not in verdict["idle"]},
-    )
-    yield _gauge_by(
-        ["program"],
+        "1 if a check could not try or decide all that it should, 0 if it could; absent if it is "
+        "off or had nothing to look at",
+        _check_undecided,
+        ("check",),
+    ),
+    Metric(
         "trialboot_ebpf_verified_instructions",
-        "Instructions that the verifier walked for the largest programs; 1,000,000 is the end",
-        {(s["program"],): s["verified_instructions"] for s in verdict.get("headroom", ())},
-    )
-
-
-def _next_boot(state: Mapping[str, Any], outlook: Mapping[str, Any]) -> Iterator[Any]:
-    rows: Any = outlook.get("changes")
-    yield _gauge(
+        "How many of 1,000,000 allowed steps the verifier took for the three most expensive "
+        "programs (kernel 5.16 and newer); above 400,000 the next kernel may refuse one",
+        _verified_instructions,
+        ("program",),
+    ),
+    Metric(
         "trialboot_next_boot_changes",
         "Differences between the known-good and what the host would boot; absent if not known",
-        None if rows is None else len(rows),
-    )
-    risks = () if rows is None else Risk
-    yield _gauge_by(
-        ["risk"],
+        _changes,
+    ),
+    Metric(
         "trialboot_next_boot_risks",
-        "The same by risk; absent if not known",
-        {(str(risk),): sum(row["risk"] == risk for row in rows) for risk in risks},
-    )
-    yield _gauge(
+        "Differences of the next boot by risk: `danger`, `caution`, `notice`; absent if not known",
+        _risks,
+        ("risk",),
+    ),
+    Metric(
         "trialboot_known_good_whole",
         "1 if the pinned known-good is whole on disk, 0 if damaged; absent if none is pinned",
-        not outlook["damage"] if state["pinned"] and outlook else None,
-    )
-    yield _gauge(
+        lambda state: not state["next"]["damage"] if state["pinned"] and state["next"] else None,
+    ),
+    Metric(
         "trialboot_next_boot_unknown",
-        "1 if an armed host stays on its known-good, as it is not known what it would boot itself",
-        bool(state["pinned"] and outlook and not outlook["wanted"]),
-    )
-
-
-def _numbers(state: Mapping[str, Any]) -> Iterator[Any]:
-    yield _gauge(
-        "trialboot_boot_duration_seconds",
-        "From power-on to the first verdict on this boot; absent without one",
-        state.get("boot_duration_seconds"),  # not in older states
-    )
-    yield _gauge(
-        "trialboot_out_of_service_seconds",
-        "From the order to reboot into a trial to the uncordon, in this boot",
-        state.get("out_of_service_seconds"),
-    )
-    fleet = state.get("fleet") or {}
-    since = fleet.get("trying_since")  # that node may have ended its trial since
-    yield _gauge(
-        "trialboot_fleet_silent_seconds",
-        "For how long another node has been trying what waits here; absent if none does",
-        max(0.0, seconds_since(since, fleet["at"])) if since else None,
-    )
-    yield _gauge(
+        "1 if an armed host stays on its known-good whatever is installed, because it is not "
+        "known what the host itself would boot: `trialboot next` says why",
+        lambda state: bool(state["pinned"] and state["next"] and not state["next"]["wanted"]),
+    ),
+    Metric(
         "trialboot_candidate_refused",
         "1 if a changed boot set is not tried: a pre-check failed, or this host cannot try it",
-        bool(state["refused"]),
-    )
-    yield _gauge(
+        lambda state: bool(state["refused"]),
+    ),
+    Metric(
         "trialboot_may_reboot",
         "1 if nothing speaks against a reboot now",
-        bool(state["may_reboot"]["answer"]),
-    )
-    yield _gauge(
+        lambda state: bool(state["may_reboot"]["answer"]),
+    ),
+    Metric(
+        "trialboot_fleet",
+        "1 for the fleet's last answer: `go` (a reboot tries the change that waits, or none "
+        "waits), `wait`, `failed` (on another node), `away` (not reached, which is a no), `off` "
+        "(this node asks no board); all 0 while it was not asked in this boot",
+        _fleet_answer,
+        ("answer",),
+    ),
+    Metric(
+        "trialboot_fleet_silent_seconds",
+        "For how long another node had been trying what waits here when the fleet was asked "
+        "last; absent if none did",
+        _fleet_silence,
+    ),
+    Metric(
+        "trialboot_last_package_transaction",
+        "1 for the state of the newest package transaction: `open`, `closed`, `failed`, "
+        "`interrupted`, `superseded`; all 0 while there is none",
+        lambda state: _one_of(State, (state["transactions"] or [{}])[-1].get("state")),
+        ("state",),
+    ),
+    Metric(
         "trialboot_known_good_pinned",
-        "1 if the loader's default is the kept known-good",
-        bool(state["pinned"]),
-    )
-    yield _gauge(
+        "1 if the boot loader's default is the kept known-good",
+        lambda state: bool(state["pinned"]),
+    ),
+    Metric(
         "trialboot_node_cordoned",
-        "1 if the API server has the node cordoned, whoever did it",
-        bool(state["cluster"]["cordoned"]),
-    )
-    yield _gauge(
+        "1 if the node is cordoned by anybody, as far as the API server said",
+        lambda state: bool(state["cluster"]["cordoned"]),
+    ),
+    Metric(
         "trialboot_cluster_waiting",
-        "1 while the API server has not accepted what the node needs",
-        bool(state["cluster"]["waiting"]),
-    )
-    text = "Things that went wrong and need a look"
-    yield _gauge("trialboot_trouble", text, len(state["trouble"]))
-
-
-def _counters(counters: Mapping[str, int]) -> Iterator[Any]:
-    trials = CounterMetricFamily("trialboot_trials", "Trials by their end", labels=["end"])
-    for end in ("blessed", "condemned", "recovered", "stranded"):
-        trials.add_metric([end], counters.get(end, 0))
-    yield trials
-    yield CounterMetricFamily(
-        "trialboot_rollback_reboots",
-        "Reboots that trialboot asked for to leave a candidate",
-        value=counters.get("reboots", 0),
-    )
-    yield CounterMetricFamily(
-        "trialboot_package_transactions",
-        "Package manager runs that a hook reported",
-        value=counters.get("transactions", 0),
-    )
+        "1 while the API server has not accepted the node's cordon, condition or Events",
+        lambda state: bool(state["cluster"]["waiting"]),
+    ),
+    Metric(
+        "trialboot_trouble",
+        "Things that went wrong and need a look",
+        lambda state: len(state["trouble"]),
+    ),
+    Metric(
+        "trialboot_rendered_timestamp_seconds",
+        "Unix time at which the page was written",
+        lambda state: state["now"],
+    ),
+    Metric(
+        "trialboot_trials_total",
+        "Trials by their end: `blessed`, `condemned`, `recovered`, `stranded`",
+        lambda state: {(end,): state["counters"].get(end, 0) for end in _ENDS},
+        ("end",),
+    ),
+    Metric(
+        "trialboot_rollback_reboots_total",
+        "Reboots that trialboot requested",
+        lambda state: state["counters"].get("reboots", 0),
+    ),
+    Metric(
+        "trialboot_package_transactions_total",
+        "Package runs that a hook reported",
+        lambda state: state["counters"].get("transactions", 0),
+    ),
+)

@@ -25,6 +25,11 @@ HEALTHY: Final = replace(
 CILIUM: Final = Agent(name="cilium-agent", age=900.0, restarts=0, image="cilium:v1.16")
 CLOSED: Final = Unknown("libbpf 0.5 does not know its prog arrays")
 OBJECTS: Final = ("bpf_host.o", "bpf_lxc.o", "bpf_overlay.o", "bpf_sock.o")
+SHOWN: Final = {
+    *("healthy", "contract", "roles", "pods", "links", "routes", "rules", "neighbours", "sysctls"),
+    *("gateway", "agents", "cluster", "units", "processes", "load", "operator", "proof"),
+}
+"""Screens count and name checks. A new one is not here, so that it changes none of them."""
 
 Furnish = Callable[[Host], None]
 
@@ -46,7 +51,8 @@ def verdict_of(
             return Observation(network=network, cni=cni, modules=())
 
         judgement, _ = verification.verify(host, config or Config(), lambda _text: None, look)
-    return judgement.verdict
+    checks = tuple(check for check in judgement.verdict.checks if check.name in SHOWN)
+    return replace(judgement.verdict, checks=checks)
 
 
 ILL_POD: Final = replace(HEALTHY, attachments=(NETDEV, CONNECT))
