@@ -202,6 +202,10 @@ def test_the_changelog_knows_this_version() -> None:
     assert f"\n## {__version__} / " in page("CHANGELOG.md")
 
 
+def test_an_entry_of_the_changelog_is_one_sentence() -> None:
+    assert re.findall(r"(?m)^\* \[\w+\] .*\. .*", page("CHANGELOG.md")) == []
+
+
 # --- the examples that reboot -------------------------------------------------------------------
 
 
