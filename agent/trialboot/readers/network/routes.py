@@ -19,9 +19,17 @@ _CLONED: Final = 0x200  # RTM_F_CLONED: a cached answer, not a route
 _TABLE_LOCAL: Final = 255
 _PROTOCOL_KERNEL: Final = 2
 _HOP: Final = 8  # bytes of a struct rtnexthop
-_CACHE_INFO: Final = 12  # RTA_CACHEINFO: struct rta_cacheinfo, which only IPv6 has
-_NO_CACHE_INFO: Final = bytes(12)
+_NO_CACHE_INFO: Final = bytes(12)  # the beginning of struct rta_cacheinfo, which only IPv6 has
 _NO_LINK: Final = 0  # routes such as a blackhole have no link
+
+# Attributes of a route, of a rule and of a nexthop object.
+RTA_DST, RTA_SRC, RTA_IIF, RTA_OIF, RTA_GATEWAY, RTA_PRIORITY, RTA_PREFSRC = 1, 2, 3, 4, 5, 6, 7
+RTA_METRICS, RTA_MULTIPATH, RTA_CACHEINFO, RTA_TABLE, RTA_VIA, RTA_PREF = 8, 9, 12, 15, 18, 20
+RTA_ENCAP_TYPE, RTA_ENCAP, RTA_EXPIRES, RTA_UID, RTA_NH_ID = 21, 22, 23, 25, 30
+RTAX_MTU = 2
+FRA_DST, FRA_SRC, FRA_IIFNAME, FRA_GOTO, FRA_PRIORITY, FRA_FWMARK = 1, 2, 3, 4, 6, 10
+FRA_TABLE, FRA_FWMASK, FRA_OIFNAME, FRA_PROTOCOL = 15, 16, 17, 21
+NHA_ID, NHA_GROUP, NHA_OIF, NHA_GATEWAY, NHA_ENCAP_TYPE, NHA_ENCAP = 1, 2, 5, 6, 7, 8
 
 _ROUTE_KINDS: Final = {
     1: "unicast", 2: "local", 3: "broadcast", 4: "anycast", 5: "multicast",
@@ -30,18 +38,25 @@ _ROUTE_KINDS: Final = {
 _RULE_ACTIONS: Final = {
     1: "lookup", 2: "goto", 3: "nop", 6: "blackhole", 7: "unreachable", 8: "prohibit",
 }  # fmt: skip
-_ROUTE_ATTRIBUTES: Final = frozenset({1, 4, 5, 9, 15, 18, 22})
+_ROUTE_ATTRIBUTES: Final = frozenset(
+    {RTA_DST, RTA_OIF, RTA_GATEWAY, RTA_MULTIPATH, RTA_TABLE, RTA_VIA, RTA_ENCAP}
+)
 """Attributes of a route that have a field of their own, or belong to another one."""
-_PASSING: Final = frozenset({3, 6, 7, 12, 20, 23, 25, 30})
-"""What a healthy reboot may change: the order of routes (RTA_PRIORITY, RTA_PREF), the node's own
-address (RTA_PREFSRC), ages and counters, the number of a nexthop object."""
+_PASSING: Final = frozenset(
+    {RTA_IIF, RTA_PRIORITY, RTA_PREFSRC, RTA_CACHEINFO, RTA_PREF, RTA_EXPIRES, RTA_UID, RTA_NH_ID}
+)
+"""What a healthy reboot may change: the order of routes, the node's own address, ages and
+counters, the number of a nexthop object."""
 _ENCAPSULATIONS: Final = {
     1: "mpls", 2: "ip", 3: "ila", 4: "ip6", 5: "seg6", 6: "bpf", 7: "seg6local", 8: "rpl",
     9: "ioam6", 10: "xfrm",
 }  # fmt: skip
 _WITHOUT_IDS: Final = frozenset({1, 2, 4, 5, 8})
 """Encapsulations whose settings have no ids or counters of this boot in them."""
-_RULE_ATTRIBUTES: Final = frozenset({1, 2, 3, 4, 6, 10, 15, 16, 21})
+_RULE_ATTRIBUTES: Final = frozenset({
+    FRA_DST, FRA_SRC, FRA_IIFNAME, FRA_GOTO, FRA_PRIORITY, FRA_FWMARK, FRA_TABLE, FRA_FWMASK,
+    FRA_PROTOCOL,
+})  # fmt: skip
 """Attributes of a rule that have a field of their own, its order, and who made it."""
 _RULE_WORDS: Final = {
     12: ("tun_id", ">Q"), 13: ("suppress_ifgroup", "=I"), 14: ("suppress_prefixlength", "=I"),
@@ -69,13 +84,13 @@ def parse_route(
     if family not in netlink.FAMILIES or flags & _CLONED:
         return ()
     attributes = netlink.parse_attributes(body, 12)
-    table = netlink.number_in(attributes, 15, table)  # the header has room for 255 tables only
+    table = netlink.number_in(attributes, RTA_TABLE, table)  # the header holds 255 tables only
     if table == _TABLE_LOCAL and protocol == _PROTOCOL_KERNEL:
         return ()
-    destination = _prefix(family, attributes.get(1, b""), length) or "default"
-    origin = _prefix(family, attributes.pop(2, b""), source)
+    destination = _prefix(family, attributes.get(RTA_DST, b""), length) or "default"
+    origin = _prefix(family, attributes.pop(RTA_SRC, b""), source)
     shared = (*([f"tos {tos:#x}"] if tos else []), *([f"from {origin}"] if origin else []))
-    (lifetime,) = netlink.unpack("=8xi", attributes.get(_CACHE_INFO, _NO_CACHE_INFO))
+    (lifetime,) = netlink.unpack("=8xi", attributes.get(RTA_CACHEINFO, _NO_CACHE_INFO))
     return tuple(
         Route(
             family=family,
@@ -98,12 +113,12 @@ def _route_words(attributes: netlink.Attributes) -> tuple[str, ...]:
     words = []
     for kind in sorted(attributes.keys() - _ROUTE_ATTRIBUTES - _PASSING):
         value = attributes[kind]
-        if kind == 8:  # noqa: PLR2004  RTA_METRICS; all but the MTU are for speed
-            mtu = netlink.number_in(netlink.parse_attributes(value), 2)
+        if kind == RTA_METRICS:  # all but the MTU are for speed
+            mtu = netlink.number_in(netlink.parse_attributes(value), RTAX_MTU)
             words += [f"mtu {mtu}"] if mtu else []
-        elif kind == 21:  # noqa: PLR2004  RTA_ENCAP_TYPE
+        elif kind == RTA_ENCAP_TYPE:
             (number,) = netlink.unpack("=H", value)
-            settings = attributes.get(22, b"").hex() if number in _WITHOUT_IDS else ""
+            settings = attributes.get(RTA_ENCAP, b"").hex() if number in _WITHOUT_IDS else ""
             words.append(f"encap {_ENCAPSULATIONS.get(number, number)} {settings}".rstrip())
         else:
             words.append(f"attribute {kind} {value.hex()}")
@@ -116,19 +131,19 @@ def parse_rule(body: bytes, _names: Names) -> tuple[Rule, ...]:
     if family not in netlink.FAMILIES:
         return ()
     attributes = netlink.parse_attributes(body, 12)
-    mark, mask = netlink.number_in(attributes, 10), netlink.number_in(attributes, 16)
+    mark, mask = (netlink.number_in(attributes, kind) for kind in (FRA_FWMARK, FRA_FWMASK))
     name = _RULE_ACTIONS.get(action, f"action {action}")
     inverted = ("not",) if flags & _INVERTED else ()
     served = (f"tos {tos:#x}",) if tos else ()
     rule = Rule(
         family=family,
-        priority=netlink.number_in(attributes, 6),  # missing if it is 0, as for the first rule
-        source=_prefix(family, attributes.get(2, b""), from_length),
-        destination=_prefix(family, attributes.get(1, b""), to_length),
+        priority=netlink.number_in(attributes, FRA_PRIORITY),  # missing if it is 0
+        source=_prefix(family, attributes.get(FRA_SRC, b""), from_length),
+        destination=_prefix(family, attributes.get(FRA_DST, b""), to_length),
         mark=f"{mark:#x}/{mask:#x}" if mark or mask else "",
-        input_link=netlink.text(attributes.get(3, b"")),
-        table=netlink.number_in(attributes, 15, table),
-        action=f"{name} {netlink.number_in(attributes, 4)}" if name == "goto" else name,
+        input_link=netlink.text(attributes.get(FRA_IIFNAME, b"")),
+        table=netlink.number_in(attributes, FRA_TABLE, table),
+        action=f"{name} {netlink.number_in(attributes, FRA_GOTO)}" if name == "goto" else name,
         more=inverted + served + _rule_words(attributes),
     )
     return (rule,)
@@ -139,7 +154,7 @@ def _rule_words(attributes: netlink.Attributes) -> tuple[str, ...]:
     words = []
     for kind in sorted(attributes.keys() - _RULE_ATTRIBUTES):
         value = attributes[kind]
-        if kind == 17:  # noqa: PLR2004  FRA_OIFNAME
+        if kind == FRA_OIFNAME:
             words.append(f"oif {netlink.text(value)}")
         elif kind in _RULE_WORDS:
             name, layout = _RULE_WORDS[kind]
@@ -153,11 +168,11 @@ def _hops(
     attributes: netlink.Attributes, objects: Callable[[int], Iterable[Hop]]
 ) -> Iterable[Hop]:
     """Return the hops of a route: one, several, or those of a nexthop object."""
-    if 9 in attributes:  # noqa: PLR2004  RTA_MULTIPATH
-        return _listed_hops(attributes[9])
-    if 30 in attributes and 4 not in attributes:  # noqa: PLR2004  RTA_NH_ID without RTA_OIF
-        return objects(netlink.number_in(attributes, 30))
-    return [(netlink.number_in(attributes, 4), attributes)]
+    if RTA_MULTIPATH in attributes:
+        return _listed_hops(attributes[RTA_MULTIPATH])
+    if RTA_NH_ID in attributes and RTA_OIF not in attributes:
+        return objects(netlink.number_in(attributes, RTA_NH_ID))
+    return [(netlink.number_in(attributes, RTA_OIF), attributes)]
 
 
 def _listed_hops(chain: bytes) -> list[Hop]:
@@ -179,16 +194,15 @@ def parse_next_hops(bodies: Iterable[bytes]) -> Mapping[int, list[Hop]]:
     for body in bodies:
         (family,) = netlink.unpack("=B", body)
         attributes = netlink.parse_attributes(body, 8)
-        number = netlink.number_in(attributes, 1)
-        if 2 in attributes:  # noqa: PLR2004  NHA_GROUP
-            groups[number] = attributes[2]
+        number = netlink.number_in(attributes, NHA_ID)
+        if NHA_GROUP in attributes:
+            groups[number] = attributes[NHA_GROUP]
             continue
-        # The attributes of an object have other numbers than those of a route: NHA_GATEWAY,
-        # NHA_ENCAP_TYPE and NHA_ENCAP. The gateway may be of the other family, as in RTA_VIA.
-        hop = {new: attributes[old] for old, new in ((7, 21), (8, 22)) if old in attributes}
-        if 6 in attributes:  # noqa: PLR2004
-            hop[18] = struct.pack("=H", family) + attributes[6]
-        hops[number] = [(netlink.number_in(attributes, 5), hop)]
+        in_routes = {NHA_ENCAP_TYPE: RTA_ENCAP_TYPE, NHA_ENCAP: RTA_ENCAP}
+        hop = {new: attributes[old] for old, new in in_routes.items() if old in attributes}
+        if NHA_GATEWAY in attributes:  # it may be of the other family
+            hop[RTA_VIA] = struct.pack("=H", family) + attributes[NHA_GATEWAY]
+        hops[number] = [(netlink.number_in(attributes, NHA_OIF), hop)]
     for number, members in groups.items():  # struct nexthop_grp: id, weight
         ids = [netlink.unpack("=I", members[at : at + 8])[0] for at in range(0, len(members), 8)]
         hops[number] = [hop for one in ids for hop in hops.get(one, [])]
@@ -196,12 +210,12 @@ def parse_next_hops(bodies: Iterable[bytes]) -> Mapping[int, list[Hop]]:
 
 
 def _gateway(family: int, hop: netlink.Attributes) -> str:
-    if 5 in hop:  # noqa: PLR2004  RTA_GATEWAY
-        return netlink.address_in(family, hop[5])
-    if 18 not in hop:  # noqa: PLR2004  RTA_VIA: a gateway of the other family
+    if RTA_GATEWAY in hop:
+        return netlink.address_in(family, hop[RTA_GATEWAY])
+    if RTA_VIA not in hop:  # a gateway of the other family
         return ""
-    (other,) = netlink.unpack("=H", hop[18])
-    return netlink.address_in(other, hop[18][2:])
+    (other,) = netlink.unpack("=H", hop[RTA_VIA])
+    return netlink.address_in(other, hop[RTA_VIA][2:])
 
 
 def _prefix(family: int, address: bytes, length: int) -> str:
