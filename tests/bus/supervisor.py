@@ -88,11 +88,11 @@ class Systemd(dbus.service.Object):  # type: ignore[misc]  # dbus-python has no 
         self._starting = False
 
     @dbus.service.method(f"{SYSTEMD}.Manager")  # type: ignore[untyped-decorator]
-    def Subscribe(self) -> None:  # noqa: N802  D-Bus members are written so
+    def Subscribe(self) -> None:
         self._subscribed = True
 
     @dbus.service.method(f"{SYSTEMD}.Manager", "ss", "o")  # type: ignore[untyped-decorator]
-    def StartUnit(self, unit: str, mode: str) -> str:  # noqa: N802
+    def StartUnit(self, unit: str, mode: str) -> str:
         assert mode == "replace"
         # A start of what is starting is that same job (`job_install`, systemd's src/core/job.c).
         if merged := self._job_of(str(unit)):
@@ -108,7 +108,7 @@ class Systemd(dbus.service.Object):  # type: ignore[misc]  # dbus-python has no 
         return _path(self._number)
 
     @dbus.service.method(f"{SYSTEMD}.Manager", "as", "a(ssssssouso)")  # type: ignore[untyped-decorator]
-    def ListUnitsByNames(self, names: list[str]) -> list[tuple[Any, ...]]:  # noqa: N802
+    def ListUnitsByNames(self, names: list[str]) -> list[tuple[Any, ...]]:
         states = json.loads((self._script.root / "units.json").read_text())
         jobs = dict.fromkeys(states.get("starting", ()), "/1")
         found = {name: jobs.get(name) or self._job_of(str(name)) for name in names}
@@ -121,7 +121,7 @@ class Systemd(dbus.service.Object):  # type: ignore[misc]  # dbus-python has no 
         return next((_path(number) for _, number, known, _ in self._jobs if known == unit), "")
 
     @dbus.service.method(dbus.PROPERTIES_IFACE, "ss", "v")  # type: ignore[untyped-decorator]
-    def Get(self, interface: str, name: str) -> Any:  # noqa: N802
+    def Get(self, interface: str, name: str) -> Any:
         assert interface == f"{SYSTEMD}.Manager"
         finished = 0 if self._is_starting() else 9_000_000
         times = {"FinishTimestampMonotonic": finished, "FirmwareTimestampMonotonic": 7_500_000}
@@ -131,7 +131,7 @@ class Systemd(dbus.service.Object):  # type: ignore[misc]  # dbus-python has no 
         return (self._script.root / "starting").exists()
 
     @dbus.service.signal(f"{SYSTEMD}.Manager", "tttttt")  # type: ignore[untyped-decorator]
-    def StartupFinished(  # noqa: N802, PLR0917  as systemd has it
+    def StartupFinished(  # noqa: PLR0917  as systemd has it
         self, firmware: int, loader: int, kernel: int, initrd: int, userspace: int, total: int
     ) -> None:
         """Tell that no job of the start is left."""
@@ -143,7 +143,7 @@ class Systemd(dbus.service.Object):  # type: ignore[misc]  # dbus-python has no 
             self.StartupFinished(0, 0, 0, 3_000_000, 6_000_000, 9_000_000)
 
     @dbus.service.signal(f"{SYSTEMD}.Manager", "uoss")  # type: ignore[untyped-decorator]
-    def JobRemoved(self, number: int, job: str, unit: str, result: str) -> None:  # noqa: N802
+    def JobRemoved(self, number: int, job: str, unit: str, result: str) -> None:
         """Tell that a job has ended."""
 
     def end_jobs(self) -> None:
@@ -178,19 +178,19 @@ class Logind(dbus.service.Object):  # type: ignore[misc]
         self._going_down = False
 
     @dbus.service.method(dbus.PROPERTIES_IFACE, "ss", "v")  # type: ignore[untyped-decorator]
-    def Get(self, interface: str, name: str) -> bool:  # noqa: N802
+    def Get(self, interface: str, name: str) -> bool:
         assert (interface, name) == (f"{LOGIND}.Manager", "PreparingForShutdown")
         states = json.loads((self._script.root / "units.json").read_text())
         self._going_down = self._going_down and "called off" not in states
         return self._going_down or "logind" in states.get("starting", ())
 
     @dbus.service.method(f"{LOGIND}.Manager", "", "a(ssssuu)")  # type: ignore[untyped-decorator]
-    def ListInhibitors(self) -> list[tuple[object, ...]]:  # noqa: N802
+    def ListInhibitors(self) -> list[tuple[object, ...]]:
         states = json.loads((self._script.root / "units.json").read_text())
         return [tuple(lock) for lock in states.get("locks", ())]
 
     @dbus.service.method(f"{LOGIND}.Manager", "t")  # type: ignore[untyped-decorator]
-    def RebootWithFlags(self, flags: int) -> None:  # noqa: N802
+    def RebootWithFlags(self, flags: int) -> None:
         self._script.log("Reboot", flags=int(flags))
         refused = self._script.step("Reboot").get("refuse")
         if self.ListInhibitors() and flags == 1:
@@ -201,7 +201,7 @@ class Logind(dbus.service.Object):  # type: ignore[misc]
         self.PrepareForShutdown(True)
 
     @dbus.service.signal(f"{LOGIND}.Manager", "b")  # type: ignore[untyped-decorator]
-    def PrepareForShutdown(self, begins: bool) -> None:  # noqa: FBT001, N802  as logind has it
+    def PrepareForShutdown(self, begins: bool) -> None:
         """Say that a shutdown was ordered."""
 
 
@@ -213,7 +213,7 @@ class Timedate(dbus.service.Object):  # type: ignore[misc]
         self._script = script
 
     @dbus.service.method(dbus.PROPERTIES_IFACE, "ss", "v")  # type: ignore[untyped-decorator]
-    def Get(self, interface: str, name: str) -> bool:  # noqa: N802
+    def Get(self, interface: str, name: str) -> bool:
         assert (interface, name) == (TIMEDATE, "NTPSynchronized")
         return not (self._script.root / "clock-is-free").exists()
 

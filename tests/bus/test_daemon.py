@@ -1198,7 +1198,7 @@ def test_only_root_may_retry_and_everybody_may_read(machine: Machine) -> None:
 def send(machine: Machine, member: str) -> subprocess.CompletedProcess[str]:
     """Call as nobody."""
     return subprocess.run(
-        [  # noqa: S607  wherever the distribution has it
+        [
             "dbus-send",
             f"--bus={machine.address}",
             "--print-reply",

@@ -106,7 +106,7 @@ _KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes")
 
 def _openssl(*words: str | Path) -> None:
     done = subprocess.run(
-        ["openssl", *map(str, words)],  # noqa: S607
+        ["openssl", *map(str, words)],
         check=False,
         capture_output=True,
         text=True,

@@ -271,7 +271,7 @@ def test_the_origin_of_a_mac_is_read_back(inside: Inside) -> None:
 
 def test_a_link_whose_other_end_is_in_a_pod_is_told(inside: Inside) -> None:
     def read() -> Network:
-        pod = subprocess.Popen(["unshare", "--net", "sleep", "60"])  # noqa: S607
+        pod = subprocess.Popen(["unshare", "--net", "sleep", "60"])
         try:
             while Path(f"/proc/{pod.pid}/ns/net").samefile("/proc/self/ns/net"):
                 time.sleep(0.01)

@@ -44,7 +44,7 @@ REASON: Final = option("reason", nargs="+", metavar="REASON", help="for those wh
 
 def port(text: str) -> int:
     """Parse a number of a TCP port; 0 lets the system choose."""
-    if text.isascii() and text.isdigit() and len(text) <= len("65535") and int(text) <= 65535:  # noqa: PLR2004
+    if text.isascii() and text.isdigit() and len(text) <= len("65535") and int(text) <= 65535:  # noqa: PLR2004  the last port
         return int(text)
     raise ArgumentTypeError(f"{text} is no port: 0 to 65535")
 

@@ -48,16 +48,16 @@ class Manager(dbus.service.Object):
         self._why_not = why_not
 
     @dbus.service.signal(INTERFACE, signature="ss")
-    def PhaseChanged(self, phase: str, meaning: str) -> None:  # noqa: N802
+    def PhaseChanged(self, phase: str, meaning: str) -> None:
         """Signal that the phase has changed; `Status` has the rest."""
 
     @dbus.service.method(INTERFACE, out_signature="s")
-    def Status(self) -> str:  # noqa: N802  D-Bus members are written so
+    def Status(self) -> str:
         """Return the state file's JSON."""
         return self._status()
 
     @dbus.service.method(INTERFACE, in_signature="as", out_signature="s", sender_keyword="sender")
-    def WhyNot(self, request: list[str], sender: str | None = None) -> str:  # noqa: N802
+    def WhyNot(self, request: list[str], sender: str | None = None) -> str:
         """Return why a request would be refused now; empty if it would not. Nothing is done.
 
         The request is a command's name, and the arguments of the method that carries it out.
@@ -66,72 +66,72 @@ class Manager(dbus.service.Object):
         return one_line(self._why_not(tuple(map(str, request))))
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
-    def Retry(self, sender: str | None = None) -> None:  # noqa: N802
+    def Retry(self, sender: str | None = None) -> None:
         """Allow another trial of boot sets that have failed."""
         self._request_as_root("retry", sender)
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
-    def Allow(self, sender: str | None = None) -> None:  # noqa: N802
+    def Allow(self, sender: str | None = None) -> None:
         """Allow the boot set that a failed pre-check refuses to be tried."""
         self._request_as_root("allow", sender)
 
     @dbus.service.method(INTERFACE, in_signature="ss", sender_keyword="sender")
-    def Hold(self, why: str, until: str, sender: str | None = None) -> None:  # noqa: N802
+    def Hold(self, why: str, until: str, sender: str | None = None) -> None:
         """Try no change until `Release`, or until a time in UTC if that is not empty."""
         self._request_as_root("hold", sender, why, until)
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
-    def Release(self, sender: str | None = None) -> None:  # noqa: N802
+    def Release(self, sender: str | None = None) -> None:
         """Try changes again."""
         self._request_as_root("release", sender)
 
     @dbus.service.method(INTERFACE, in_signature="s", sender_keyword="sender")
-    def GoAlone(self, why: str, sender: str | None = None) -> None:  # noqa: N802
+    def GoAlone(self, why: str, sender: str | None = None) -> None:
         """Allow the armed candidate a trial without the fleet's permission."""
         self._request_as_root("go-alone", sender, why)
 
     @dbus.service.method(INTERFACE, in_signature="s", sender_keyword="sender")
-    def RollBack(self, why: str, sender: str | None = None) -> None:  # noqa: N802
+    def RollBack(self, why: str, sender: str | None = None) -> None:
         """Make what runs a failed boot set, and reboot into the boot set before it."""
         self._request_as_root("roll-back", sender, why)
 
     @dbus.service.method(INTERFACE, in_signature="s", sender_keyword="sender")
-    def Bless(self, why: str, sender: str | None = None) -> None:  # noqa: N802
+    def Bless(self, why: str, sender: str | None = None) -> None:
         """Make what runs the known-good."""
         self._request_as_root("bless", sender, why)
 
     @dbus.service.method(INTERFACE, in_signature="s", sender_keyword="sender")
-    def Drill(self, failure: str, sender: str | None = None) -> None:  # noqa: N802
+    def Drill(self, failure: str, sender: str | None = None) -> None:
         """Prepare a drill: the next boot ends in a `panic`, `hang` or lost `network`."""
         self._request_as_root("drill", sender, failure)
 
     @dbus.service.method(INTERFACE, in_signature="s", sender_keyword="sender")
-    def CallOffDrill(self, why: str, sender: str | None = None) -> None:  # noqa: N802
+    def CallOffDrill(self, why: str, sender: str | None = None) -> None:
         """Cancel a drill that has not booted yet."""
         self._request_as_root("call-off-drill", sender, why)
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
-    def Verify(self, sender: str | None = None) -> None:  # noqa: N802
+    def Verify(self, sender: str | None = None) -> None:
         """Verify this boot once more."""
         self._request_as_root("verify", sender)
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
-    def Look(self, sender: str | None = None) -> None:  # noqa: N802
+    def Look(self, sender: str | None = None) -> None:
         """Read once more what the next boot changes."""
         self._request_as_root("snapshot", sender)
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
-    def LookAtNode(self, sender: str | None = None) -> None:  # noqa: N802
+    def LookAtNode(self, sender: str | None = None) -> None:
         """Look whether the Node object in the cluster says what it should."""
         self._request_as_root("node", sender)
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
-    def LookAtBoard(self, sender: str | None = None) -> None:  # noqa: N802
+    def LookAtBoard(self, sender: str | None = None) -> None:
         """Read the rollout board again: a reboot may try the change that waits by now."""
         self._request_as_root("fleet", sender)
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
-    def Reload(self, sender: str | None = None) -> None:  # noqa: N802
+    def Reload(self, sender: str | None = None) -> None:
         """Read the configuration again."""
         self._request_as_root("reload", sender)
 

@@ -70,7 +70,7 @@ def _folder(host: Host) -> Iterator[None]:
             remove_folder(folder)
 
 
-def _ask(  # noqa: PLR0917
+def _ask(  # noqa: PLR0917  each has a type of its own
     host: Host,
     machines: Machines,
     manifest: Manifest | None,

@@ -188,7 +188,7 @@ def test_a_member_carries_one_shots_once_its_old_bytes_are_emptied(tmp_path):
     assert member(node).against()
     # As one-shots.md says. A file would be cut where a device is not.
     zeros = f"if=/dev/zero of={tmp_path}/dev/sda1 bs=4096 count=1 conv=fsync,notrunc"
-    subprocess.run(["dd", *zeros.split()], check=True, capture_output=True)  # noqa: S607
+    subprocess.run(["dd", *zeros.split()], check=True, capture_output=True)
     assert (tmp_path / "dev/sda1").read_bytes() == DISK
     assert member(node).against() == ()
 

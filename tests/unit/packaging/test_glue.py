@@ -192,7 +192,7 @@ def test_an_upgrade_starts_the_daemon_though_another_service_never_comes_up(
     tmp_path: Path,
     name: str,
     job: str,
-    asked: bool,  # noqa: FBT001  a column
+    asked: bool,
 ) -> None:
     text = (ROOT / name).read_text()
     if name.endswith(".spec"):

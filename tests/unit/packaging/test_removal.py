@@ -56,7 +56,7 @@ def test_the_boot_loader_is_given_back_where_something_may_be_ours(
     tmp_path: Path,
     name: str,
     there: tuple[str, ...],
-    asked: bool,  # noqa: FBT001  a column
+    asked: bool,
 ) -> None:
     for path in there:
         write(tmp_path, path)
@@ -153,8 +153,8 @@ def test_a_purge_keeps_what_the_menu_may_still_boot(tmp_path: Path, menu: str) -
 @pytest.mark.parametrize(("works", "told"), [(True, False), (False, True)])
 def test_the_menu_is_made_anew_before_the_vault_goes(
     tmp_path: Path,
-    works: bool,  # noqa: FBT001  a column of the table
-    told: bool,  # noqa: FBT001  a column of the table
+    works: bool,
+    told: bool,
 ) -> None:
     """The functions alone, with places of a test and an update-grub of a test."""
     vault(tmp_path, OURS)

@@ -302,7 +302,7 @@ def test_dnf4_is_not_troubled_by_items_of_another_form(place: Place) -> None:
 
 
 @pytest.mark.parametrize(("name", "boots"), NAMES)
-def test_a_plan_that_touches_the_boot_is_flagged(place: Place, name: str, boots: bool) -> None:  # noqa: FBT001  a column of the table
+def test_a_plan_that_touches_the_boot_is_flagged(place: Place, name: str, boots: bool) -> None:
     _dnf4(place, [("Install", "kubelet", 0, "1", "1", "x"), ("Install", name, 0, "1", "1", "x")])
     assert place.flag is boots
     (place.state / "plan-touches-boot").unlink(missing_ok=True)

@@ -117,7 +117,7 @@ def test_secure_boot_verifies_unless_shim_was_told_otherwise(
     tmp_path: Path,
     secure: bytes,
     insecure: bytes,
-    is_verified: bool,  # noqa: FBT001  a column of the table
+    is_verified: bool,
 ) -> None:
     host, firmware = esp_host(tmp_path)
     firmware.put("SecureBoot", secure)

@@ -131,12 +131,12 @@ def test_a_name_may_be_of_any_bytes() -> None:
     [(0, True), (1, False), (2, False), (3, False), (4, False), (5, False), (6, True)],
     ids=["unknown", "not present", "down", "lower layer down", "testing", "dormant", "up"],
 )
-def test_carrier_follows_the_operational_state(state: int, carrier: bool) -> None:  # noqa: FBT001
+def test_carrier_follows_the_operational_state(state: int, carrier: bool) -> None:
     assert parse_link(link(2, b"eth0", {16: bytes([state])}), NAMES)[0].carrier is carrier
 
 
 @pytest.mark.parametrize(("flags", "up"), [(0x1003, True), (0x1002, False)])
-def test_up_is_the_administrators_flag(flags: int, up: bool) -> None:  # noqa: FBT001
+def test_up_is_the_administrators_flag(flags: int, up: bool) -> None:
     assert parse_link(link(2, b"eth0", flags=flags), NAMES)[0].up is up
 
 

@@ -122,4 +122,4 @@ def test_no_descriptor_is_left_open(tmp_path: Path) -> None:
     write(tmp_path, f"{STATE}/templates/0a/bpf_lxc.o")
     before = len(os.listdir("/proc/self/fd"))  # noqa: PTH208  names are enough
     read_objects(Host(root=tmp_path))
-    assert len(os.listdir("/proc/self/fd")) == before  # noqa: PTH208
+    assert len(os.listdir("/proc/self/fd")) == before  # noqa: PTH208  only counted

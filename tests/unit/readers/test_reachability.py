@@ -42,6 +42,6 @@ def test_what_a_pod_does_not_tell_is_not_waited_for() -> None:
 @pytest.mark.parametrize("address", ["127.0.0.1", "::1"])
 def test_an_echo_comes_back(address: str) -> None:
     way = Way(means=Means.PING, address=address)
-    if address == "::1" and not os.path.exists("/proc/net/if_inet6"):  # noqa: PTH110
+    if address == "::1" and not os.path.exists("/proc/net/if_inet6"):  # noqa: PTH110  of this machine
         pytest.skip("this kernel has no IPv6")
     assert reach(Host(), [way], NOWHERE, 5.0) == {way: ""}

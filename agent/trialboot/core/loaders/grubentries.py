@@ -77,7 +77,7 @@ class EntryMaker:
         for item in run.items:
             if item.kind == BOOT_ENTRIES:
                 found = self._boot_entries(item)
-                for count, entry in enumerate(found, count):  # noqa: B020
+                for count, entry in enumerate(found, count):  # noqa: B020  the count goes on
                     name = f"{parent.id}>{entry.id}" if parent else entry.id
                     self.entries.append(replace(entry, id=EntryId(name), place=(*above, count)))
                 count += bool(found)

@@ -34,7 +34,7 @@ def test_a_subject_may_have_no_common_name(keys: PKI) -> None:
 
 def test_the_end_is_the_one_that_openssl_tells(keys: PKI) -> None:
     told = subprocess.run(
-        ["openssl", "x509", "-in", keys.ca, "-noout", "-enddate"],  # noqa: S607
+        ["openssl", "x509", "-in", keys.ca, "-noout", "-enddate"],
         check=True,
         capture_output=True,
         text=True,

@@ -156,7 +156,7 @@ def test_an_initrd_that_cannot_work_is_a_danger(
     initrd: str,
     damage: str,
     after: str,
-    objected: bool,  # noqa: FBT001  a column of the table
+    objected: bool,
 ) -> None:
     then = replace(NEXT, boot_set=replace(NEXT.boot_set, initrd=initrd), initrd_damage=damage)
     found = rows(then)

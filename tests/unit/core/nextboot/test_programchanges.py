@@ -139,7 +139,7 @@ WITHOUT_IMAGE = {
 def test_without_core_img_only_a_grub_that_stayed_behind_is_told(
     program: BootProgram,
     content: str,
-    is_misfit: bool,  # noqa: FBT001  a column of the table
+    is_misfit: bool,
 ) -> None:
     then = replace(BIOS, modules=replace(MODULES, build=""))
     now = BootPrograms(programs=(program,), modules=GrubModules(folder="/x", content=content))

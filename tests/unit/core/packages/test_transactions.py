@@ -651,7 +651,7 @@ class Hosts(RuleBasedStateMachine):
         )
 
     @rule(locked=st.booleans())
-    def dpkg_locks_or_lets_go(self, locked: bool) -> None:  # noqa: FBT001  drawn by hypothesis
+    def dpkg_locks_or_lets_go(self, locked: bool) -> None:
         self.locked = locked
 
     @initialize(pids=st.lists(st.integers(2, 9), min_size=1, max_size=3, unique=True))
@@ -692,7 +692,7 @@ class Hosts(RuleBasedStateMachine):
         self.runs, self.clock = {}, 0.0
 
     @rule(crash=st.booleans())
-    def the_daemon_takes_notes(self, crash: bool) -> None:  # noqa: FBT001  drawn by hypothesis
+    def the_daemon_takes_notes(self, crash: bool) -> None:
         before = {each.key for each in self.journal}
         once = self.take(self.journal, self.spool)
         assert self.take(once, self.spool) == once
@@ -708,7 +708,7 @@ class Hosts(RuleBasedStateMachine):
             self.folded, self.spool = [*self.folded, *self.spool], []
 
     @rule(names=st.sets(st.sampled_from("abc")), broken=st.booleans())
-    def the_daemon_looks(self, names: set[str], broken: bool) -> None:  # noqa: FBT001  drawn
+    def the_daemon_looks(self, names: set[str], broken: bool) -> None:
         self.told += 1
         versions = (str(self.told), str(self.told + 1))
         changes = tuple(change(name, *versions) for name in sorted(names))

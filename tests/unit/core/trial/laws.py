@@ -70,7 +70,7 @@ class Laws:
         self.broken: list[str] = []
         """The laws that were broken since the explorer last looked."""
 
-    def demand(self, holds: bool, law: str) -> None:  # noqa: FBT001  reads as a sentence
+    def demand(self, holds: bool, law: str) -> None:
         if not holds:
             self.broken.append(law)
 
