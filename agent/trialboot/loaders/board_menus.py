@@ -1,5 +1,7 @@
 """Reads the menus of boards without UEFI: U-Boot's extlinux.conf, a Raspberry Pi's config.txt."""
 
+import os
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Final
 
@@ -31,41 +33,28 @@ def is_without_grub(host: Host) -> bool:
 
     Without UEFI only PCs have a GRUB, and their kernels tell what has started them.
     """
-    menus = (is_there(host, path) for path in (*EXTLINUX_CONF, *CONFIG_TXT))
+    menus = (is_there(host, path) for paths in _READERS for path in paths)
     started_by = read_text(host.path(_STARTED_BY), _STARTED_BY, limit=_LIMIT)
     return not is_there(host, FIRMWARE) and started_by in {"", *_SYSLINUX} and any(menus)
 
 
 @answering
 def read_board_menu(host: Host) -> Menu | None:
-    """Return the menu of a board; None if this host is none, as far as its files tell.
-
-    The firmware of a Raspberry Pi may start U-Boot, which then has the menu.
-    """
+    """Return the menu of a board; None if this host is none, as far as its files tell."""
     if is_there(host, FIRMWARE):
         return None
-    extlinux, config = (
-        next((path for path in paths if is_there(host, path)), "")
-        for paths in (EXTLINUX_CONF, CONFIG_TXT)
-    )
-    if config:
-        boot = parse_config_txt(_read(host, config), _read(host, _MODEL).rstrip("\0"))
-        if not (extlinux and _U_BOOT in boot.kernels[0]):
-            return _menu_of_pi(host, config, boot)
-    return _read_extlinux(host, extlinux) if extlinux else None
+    for paths, read in _READERS.items():
+        path = next((path for path in paths if is_there(host, path)), "")
+        menu = read(host, path) if path else None
+        if isinstance(menu, Unknown):
+            raise LoaderError(f"{path}: {menu.why}")
+        if menu:
+            return replace(menu, booted=menu.booted or _find_running(host, menu))
+    return None
 
 
 def _read(host: Host, path: str) -> str:
     return known(read_text(host.path(path), path, limit=_LIMIT))
-
-
-def _read_extlinux(host: Host, path: str) -> Menu:
-    text = _read(host, path)
-    # U-Boot's paths begin at the partition: `host_path` finds them below /boot, too.
-    menu = parse_extlinux(text, path.removeprefix("/boot").rpartition("/")[0])
-    if isinstance(menu, Unknown):
-        raise LoaderError(f"{path}: {menu.why}")
-    return replace(menu, booted=_find_running(host, menu))
 
 
 def _find_running(host: Host, menu: Menu) -> str:
@@ -75,8 +64,28 @@ def _find_running(host: Host, menu: Menu) -> str:
     """
     version = read_text(host.path(_VERSION), _VERSION, limit=_LIMIT)
     release = "" if isinstance(version, Unknown) else "".join(version.split(" ")[2:3])
-    running = (e.id for e in menu.entries if release and e.kernel.endswith(f"-{release}"))
+    running = (e.id for e in menu.entries if release and _is_named(host, e.kernel, release))
     return next(running, "")
+
+
+def _is_named(host: Host, kernel: str, release: str) -> bool:
+    """Return whether a kernel's file is named after a release, also behind /vmlinuz.old."""
+    places = (place for place in (f"/boot{kernel}", kernel) if is_there(host, place))
+    names = (kernel, *(os.path.realpath(host.path(place)) for place in places))
+    return any(name.endswith(f"-{release}") for name in names)
+
+
+def _read_extlinux(host: Host, path: str) -> Menu | Unknown:
+    # U-Boot's paths begin at the partition: `host_path` finds them below /boot, too.
+    return parse_extlinux(_read(host, path), path.removeprefix("/boot").rpartition("/")[0])
+
+
+def _read_pi(host: Host, path: str) -> Menu | None:
+    """Return None if the firmware starts U-Boot, which then has the menu."""
+    boot = parse_config_txt(_read(host, path), _read(host, _MODEL).rstrip("\0"))
+    if _U_BOOT in boot.kernels[0] and any(is_there(host, each) for each in EXTLINUX_CONF):
+        return None
+    return _menu_of_pi(host, path, boot)
 
 
 def _menu_of_pi(host: Host, config: str, boot: PiBoot) -> Menu:
@@ -119,3 +128,10 @@ def _first(host: Host, folder: str, prefix: str, names: tuple[str, ...]) -> str:
 def _place(folder: str, prefix: str, name: str) -> str:
     """Return the host's path of a file; a name with a slash before it takes no prefix."""
     return f"{folder}{name}" if name.startswith("/") else f"{folder}/{prefix}{name}"
+
+
+_READERS: Final[Mapping[tuple[str, ...], Callable[[Host, str], Menu | Unknown | None]]] = {
+    CONFIG_TXT: _read_pi,
+    EXTLINUX_CONF: _read_extlinux,
+}
+"""For each boot loader the places of its menu, and what reads it. The first menu counts."""

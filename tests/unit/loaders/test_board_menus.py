@@ -63,6 +63,16 @@ def test_of_two_kernels_with_the_same_arguments_the_running_one_is_found(board):
     assert not found.controlled
 
 
+@pytest.mark.parametrize("folder", ["/boot", ""], ids=["one partition", "/boot of its own"])
+def test_the_running_kernel_is_found_behind_the_links_that_an_upgrade_moves(board, folder):
+    for ending, release in (("", NEW), (".old", OLD)):
+        for name in ("vmlinuz", "initrd.img"):
+            board.host.path(f"/boot/{name}{ending}").symlink_to(f"{name}-{release}")
+    labels = (LABEL.format(NEW) + LABEL.format(OLD)).replace("/boot", folder)
+    board.write(EXTLINUX_CONF[0], labels.replace(f"-{NEW}", "").replace(f"-{OLD}", ".old"))
+    assert look(board).sentence == f"The next boot switches the kernel {OLD} → {NEW}."
+
+
 @pytest.mark.parametrize(
     ("started_by", "release"),
     [("", OLD), ("52\n", OLD), ("114\n", NEW), ("208\n", NEW)],
