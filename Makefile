@@ -22,15 +22,15 @@ rehearse: set-up  ## ask the kernel of the incident in a small virtual machine: 
 	@$(RUN) -m tests.vm.rehearse
 
 # Tests start hundreds of Python processes, which would compile the program anew each time.
-quick test test-deep: export PYTHONPYCACHEPREFIX = $(CURDIR)/build/bytecode
-quick test test-deep: export PYTHONDONTWRITEBYTECODE =
+quick test test-deep lint renew: export PYTHONPYCACHEPREFIX = $(CURDIR)/build/bytecode
+quick test test-deep lint renew: export PYTHONDONTWRITEBYTECODE =
 # Beside several processes it leaves sockets open, and Python warns of them. Only stories run again.
-quick test test-deep: export PYTEST_ADDOPTS = -p no:rerunfailures
+quick test test-deep lint renew: export PYTEST_ADDOPTS = -p no:rerunfailures
 
 PLACE = tests/unit/report tests/unit/core/trial/test_machine.py
 
 quick: set-up  ## the tests of one folder or file without thousands of cases: make quick PLACE=tests/unit/report
-	$(PYTHON) -m pytest -q -m "not hypothesis and not deep" --numprocesses=2 $(PLACE) tests/unit/test_documents.py tests/unit/test_architecture.py tests/unit/packaging/test_completions.py
+	$(PYTHON) -m pytest -q -m "not hypothesis and not deep" --numprocesses=2 $(PLACE) tests/unit/test_documents.py tests/unit/test_architecture.py tests/unit/packaging/test_completions.py tests/unit/packaging/test_package_hook.py::test_the_hook_and_the_daemon_know_the_same_packages
 
 # The core is covered by its own tests, without properties: what those reach is chance. Many of the
 # other tests wait more than they work: four at a time.

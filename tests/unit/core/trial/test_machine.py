@@ -1,7 +1,7 @@
 """The table of the machine: each phase, each event, and what is done for it."""
 
-from dataclasses import fields, replace
-from typing import NamedTuple
+from dataclasses import fields, is_dataclass, replace
+from typing import Any, NamedTuple
 
 import pytest
 from hypothesis import HealthCheck, given, settings
@@ -1099,11 +1099,20 @@ def test_no_clock_decides_anything(trial: Trial, event: Event, policy: Policy, a
     assert _without_times(now.trial) == _without_times(then.trial)
 
 
-def _without_times(trial: Trial) -> Trial:
-    refused = replace(trial.refused, at="") if trial.refused else None
-    marks = tuple(replace(mark, at="") for mark in trial.condemned)
-    times = {field.name: NEVER for field in fields(trial) if field.type is Timestamp}
-    return replace(trial, story=(), condemned=marks, refused=refused, **times)
+def _without_times(value: Any) -> Any:
+    """Blank each time in a value, however deep it lies, and the story, which quotes some."""
+    if isinstance(value, tuple):
+        return tuple(map(_without_times, value))
+    if not is_dataclass(value):
+        return value
+    parts = {
+        field.name: NEVER
+        if field.type is Timestamp
+        else _without_times(getattr(value, field.name))
+        for field in fields(value)
+        if field.name != "story"
+    }
+    return type(value)(**parts)
 
 
 @DEEP
