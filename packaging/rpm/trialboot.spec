@@ -11,7 +11,6 @@
 # Everything of ours that package managers and initrds call, in one place on all distributions.
 %global ours /usr/lib/trialboot
 %global services trialbootd.service trialboot-metrics.socket trialboot-before-reboot.service trialboot-ask.service trialboot-take.service trialboot-kexec.service trialboot-boot-check.service trialboot-load-test.service trialboot-late-start.timer trialboot-standstill.service trialboot-drill.service trialboot-mark.service
-%global workers trialboot-fleet.service trialboot-guest.service trialboot-keep-objects.service trialboot-late-start.service trialboot-node.service trialboot-notify.service trialboot-operator-checks.service trialboot-pin.service trialboot-prove.service trialboot-rehearse.service trialboot-render.service trialboot-snapshot.service trialboot-verify.service
 
 Name:           trialboot
 Version:        %{trialboot_version}
@@ -184,7 +183,7 @@ exit 0
 [ "$1" -eq 0 ] || exit 0
 if [ -d /run/systemd/system ]; then
     systemctl --no-reload disable --now %{services} >/dev/null 2>&1 || :
-    systemctl stop %{workers} >/dev/null 2>&1 || :
+    systemctl stop 'trialboot-*' >/dev/null 2>&1 || :
     # A worker that was stopped half-way counts as failed: nothing of ours stays in that list.
     systemctl reset-failed 'trialboot*' >/dev/null 2>&1 || :
 else

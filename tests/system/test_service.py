@@ -48,7 +48,10 @@ def test_it_runs_from_installation_over_a_reboot_to_its_purge(machine: Machine) 
     runs(machine)
     machine.reboot()
     runs(machine)
+    at_work = ("--no-block", "--service-type=oneshot", "--unit=trialboot-any-worker")
+    machine.run(("systemd-run", *at_work, "sleep", "600"))
     machine.run(apt("purge", "trialboot"))
+    assert machine.run(("systemctl", "list-units", "--no-legend", "trialboot*")) == ""
     nothing_failed(machine)
     assert Installed(machine.place).traces() == []
     assert machine.run(("busctl", "list", "--no-legend")).count("trialboot") == 0
