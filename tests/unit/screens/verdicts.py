@@ -12,6 +12,7 @@ from trialboot.config import Config
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.verify.contract import CniPromise
 from trialboot.core.verify.facts import Agent, Cni, Gateway, Network, Observation
+from trialboot.core.verify.judging import with_true_answers
 from trialboot.core.verify.loadtest import Accepted, KeptObject, LoadTest, Manifest, Tried
 from trialboot.core.verify.verdict import Verdict
 from trialboot.host.door import Host
@@ -52,7 +53,7 @@ def verdict_of(
 
         judgement, _ = verification.verify(host, config or Config(), lambda _text: None, look)
     checks = tuple(check for check in judgement.verdict.checks if check.name in SHOWN)
-    return replace(judgement.verdict, checks=checks)
+    return with_true_answers(replace(judgement.verdict, checks=checks))
 
 
 ILL_POD: Final = replace(HEALTHY, attachments=(NETDEV, CONNECT))

@@ -176,7 +176,7 @@ def test_several_values_and_origins_stand_in_one_line() -> None:
 def test_a_gateway_answers_or_is_silent() -> None:
     silent = CILIUM.changed("gateways", answers=False)
     lines = [item.line for item in promises_of(promise(silent))]
-    assert lines[-1] == "gateway: IPv4 on eth0: silent"
+    assert [line for line in lines if "gateway:" in line] == ["gateway: IPv4 on eth0: silent"]
 
 
 def test_how_roles_are_attached_is_kept_beside_them() -> None:
