@@ -19,7 +19,7 @@ _LOG_LINES_SHOWN: Final = 3
 _NAMES_SHOWN: Final = 4
 _CNI_CHECKS: Final = frozenset({CheckName.ROLES, CheckName.PODS, CheckName.AGENTS})
 """Checks that pass together only where the CNI has loaded what it needs."""
-_STATISTICS: Final = ("processed ", "verification time ", "stack depth ")
+_STATISTICS: Final = ("processed ", "insns processed ", "verification time ", "stack depth ")
 _LIMIT: Final = 1_000_000
 """Instructions that the verifier looks at: BPF_COMPLEXITY_LIMIT_INSNS of kernel/bpf/verifier.c."""
 _NOTED: Final = 100_000

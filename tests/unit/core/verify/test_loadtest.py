@@ -28,7 +28,10 @@ TOOK = Accepted(programs=(TAIL,))
 REFUSED = RefusedProgram(
     program="tail_ipv6",
     error="E2BIG",
-    log=("BPF program is too large. Processed 1000001 insn", "processed 1000001 insns"),
+    log=(
+        "BPF program is too large. Processed 1000001 insn",
+        *("insns processed 1000001", "processed 1000001 insns"),
+    ),
 )
 COMPILED = KeptObject(
     name="/var/run/cilium/state/bpf_lxc.o", digest="d1", size=9, shipped=False, control=TOOK
