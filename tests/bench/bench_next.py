@@ -91,9 +91,9 @@ def _figures_of(root: Path, ending: str) -> list[dict[str, Any]]:
     rows = [
         row(f"{name}.cpu_ms", warm, budget=budget, **by_needrestart),
         row(f"{name}.cpu_ms, against modinfo", warm, budget=budget, **by_modinfo),
-        row(f"{name}: the whole command", whole, **by_needrestart),
+        row(f"{name}: the whole command", whole, budget=230, **by_needrestart),
         row(f"{name}: nothing is remembered", cold, **by_modinfo),
-        row(f"{name}: snapshot worker", worker, **by_needrestart),
+        row(f"{name}: snapshot worker", worker, budget=180, **by_needrestart),
     ]
     if ending == ".ko":
         counting = [sys.executable, "-c", _COUNTING, str(root)]
