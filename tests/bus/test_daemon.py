@@ -1285,7 +1285,7 @@ def test_a_new_mode_is_told_before_the_host_is_looked_at_again(machine: Machine,
 # --- the cluster --------------------------------------------------------------------------------
 
 
-def test_a_wish_is_tried_until_it_is_delivered(machine: Machine) -> None:
+def test_a_desired_state_is_tried_until_it_is_delivered(machine: Machine) -> None:
     machine.configure(ARMED.replace("false", "true"))
     away = failing("node", "the API server did not answer")
     machine.script(node=[away, away, {"deliver": True}])

@@ -53,7 +53,7 @@ def test_the_operator_lets_a_node_go_alone(member: Machine) -> None:
     member.runs()
     wait_for("the answer", lambda: member.state()["fleet"]["answer"])
     member.ask("GoAlone", "a fix in a hurry")
-    wait_for("the leave", lambda: member.state()["may_reboot"]["answer"])
+    wait_for("the permission", lambda: member.state()["may_reboot"]["answer"])
     assert member.state()["next"]["held_back"] == ""
     assert member.decision().trial.alone == NEW.boot_set.fingerprint
 

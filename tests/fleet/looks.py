@@ -216,7 +216,7 @@ class Looks:
 
 
 def _until_rules_change(board: Board, times: list[str], now: str) -> float:
-    """Return the seconds until an entry or a leave comes to an age at which it means less."""
+    """Return the seconds until an entry or a permission comes to an age at which it means less."""
     ages = [seconds_since(at, now) for at in times]
     terms = (board.rules.soak, NEXT_LASTS, LEAVE_LASTS)
     return min((term - age for term in terms for age in ages if age < term), default=inf)

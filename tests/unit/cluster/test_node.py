@@ -230,7 +230,7 @@ def test_a_human_who_cordons_a_cordoned_node_changes_nothing(api: Api, server: A
     assert not _send(api, PROVEN).cordoned
 
 
-def test_after_a_humans_uncordon_only_the_receipt_goes(api: Api, server: ApiServer) -> None:
+def test_after_a_humans_uncordon_only_the_annotation_goes(api: Api, server: ApiServer) -> None:
     _send(api, TRIAL)
     server.uncordon_as("kubectl-uncordon")
     server.log.clear()
@@ -353,7 +353,9 @@ def test_a_cordon_with_all_that_is_told_of_it_takes_few_requests(
     assert [request.method for request in server.log] == ["GET"]
 
 
-def test_other_reasons_renew_the_receipt_of_a_standing_cordon(api: Api, server: ApiServer) -> None:
+def test_other_reasons_renew_the_annotation_of_a_standing_cordon(
+    api: Api, server: ApiServer
+) -> None:
     trial = following(None, TRIAL)
     _send(api, trial)
     _send(api, following(trial, replace(FAILED, boot="back")), boot="back")

@@ -32,7 +32,7 @@ def met(host: Host) -> object:
     return store.load(host, store.API_SERVER, Met)
 
 
-def test_a_wish_of_another_boot_stays_where_it_is(host: Host, server: ApiServer) -> None:
+def test_a_desired_state_of_another_boot_stays_where_it_is(host: Host, server: ApiServer) -> None:
     store.save_desired(host, replace(TRIAL, boot="before"))
     node.work(host)
     assert server.log == []
@@ -263,7 +263,7 @@ def test_a_node_that_cannot_list_its_pods_is_uncordoned(
     assert "whether somebody drains this node is not known: " in capsys.readouterr().err
 
 
-def test_who_takes_the_receipt_off_keeps_the_cordon(host: Host, server: ApiServer) -> None:
+def test_who_takes_the_annotation_off_keeps_the_cordon(host: Host, server: ApiServer) -> None:
     """As the manual has it: kubectl annotate node NODE trialboot.io/cordoned-"""
     node.work(host)
     server.change("node-a", {"metadata": {"annotations": {OWNERSHIP: None}}}, "kubectl-annotate")

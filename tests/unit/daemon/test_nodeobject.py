@@ -69,7 +69,9 @@ def test_a_desires_cordon_is_looked_at_all_the_time(desk: NodeDesk, uptime: floa
     assert desk.later(4 * SOON) == 4
 
 
-def test_the_looks_go_on_after_a_restart_and_become_rare_with_the_wish(desk: NodeDesk) -> None:
+def test_the_looks_go_on_after_a_restart_and_become_rare_with_the_desired_state(
+    desk: NodeDesk,
+) -> None:
     desk.node.tell(CORDON)
     desk.later(1)
     desk.begins()
@@ -118,13 +120,13 @@ def test_a_node_that_is_not_ready_yet_is_looked_at_until_it_is(desk: NodeDesk) -
     assert desk.later(2 * HOUR) == 1
 
 
-def test_a_wish_of_another_boot_is_not_delivered(desk: NodeDesk) -> None:
+def test_a_desired_state_of_another_boot_is_not_delivered(desk: NodeDesk) -> None:
     store.save_desired(desk.host, replace(FREE, boot="a"))
     desk.node.start()
     assert desk.later(2 * DAILY) == 0
 
 
-def test_a_boot_has_a_wish_of_its_own_once_it_is_known_what_runs(desk: NodeDesk) -> None:
+def test_a_boot_has_a_desired_state_of_its_own_once_it_is_known_what_runs(desk: NodeDesk) -> None:
     store.save_desired(desk.host, replace(CORDON, reason="TrialAhead", boot="a"))
     steady = Trial(boot=BootId("b"))
     desk.node.begin(steady, AT)
@@ -205,7 +207,7 @@ def test_a_short_refusal_costs_a_trial_seconds(desk: NodeDesk) -> None:
     assert store.is_delivered(desk.host)
 
 
-def test_a_wish_that_changes_while_the_worker_runs_is_delivered_and_no_trouble(
+def test_a_desired_state_that_changes_while_the_worker_runs_is_delivered_and_no_trouble(
     desk: NodeDesk, caplog: pytest.LogCaptureFixture
 ) -> None:
     desk.node.tell(CORDON)

@@ -121,7 +121,9 @@ def test_without_a_change_there_is_no_candidate(host):
         (False, "[fleet\n", False),
     ],
 )
-def test_a_reboot_needs_leave_where_there_is_a_board_or_a_lock(host, seen, configuration, asks):
+def test_a_reboot_needs_permission_where_there_is_a_board_or_a_lock(
+    host, seen, configuration, asks
+):
     store.save(host.host, store.MEMBERSHIP, Membership(seen=seen))
     host.write("/etc/trialboot/trialboot.toml", configuration)
     assert asks_others(host.host) is asks

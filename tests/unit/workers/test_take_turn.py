@@ -33,7 +33,7 @@ def node(tmp_path):
     return made
 
 
-def test_with_leave_the_candidate_boots_once_and_waits_no_more(node, capsys):
+def test_with_permission_the_candidate_boots_once_and_waits_no_more(node, capsys):
     node.is_told(GO)
     take_turn.work(node.host)
     assert (node.boots(), node.waiting()) == (SIMPLE, None)
@@ -42,7 +42,7 @@ def test_with_leave_the_candidate_boots_once_and_waits_no_more(node, capsys):
     assert not node.host.exists(store.PERMISSION), "it is for one reboot"
 
 
-def test_without_leave_the_known_good_boots_and_the_console_says_why(node, capsys):
+def test_without_permission_the_known_good_boots_and_the_console_says_why(node, capsys):
     node.is_told(WAIT)
     take_turn.work(node.host)
     assert node.boots() == KNOWN_GOOD
@@ -99,7 +99,7 @@ def test_what_somebody_else_boots_once_is_never_touched(node, capsys):
         assert "as somebody has set it, and 6.12.117-amd64 waits" in capsys.readouterr().out
 
 
-def test_files_that_packages_have_changed_since_are_not_what_has_leave(node, capsys):
+def test_files_that_packages_have_changed_since_are_not_what_has_permission(node, capsys):
     node.is_told(GO)
     node.node.write("/boot/initrd.img-6.12.117-amd64", "another one")
     take_turn.work(node.host)

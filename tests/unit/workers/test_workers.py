@@ -126,7 +126,7 @@ def test_the_render_worker_without_a_state_says_what_to_do(tmp_path: Path) -> No
 # --- node ---------------------------------------------------------------------------------------
 
 
-def test_the_node_worker_without_a_wish_asks_nobody(tmp_path: Path) -> None:
+def test_the_node_worker_without_a_desired_state_asks_nobody(tmp_path: Path) -> None:
     host = debian(tmp_path)
     node.work(host.host)
     assert (host.ran, host.called) == ([], [])

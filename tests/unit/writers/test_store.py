@@ -364,7 +364,7 @@ def test_an_event_that_is_wished_twice_is_not_doubled_and_the_newer_words_count(
     ]
 
 
-def test_a_wish_is_delivered_only_as_a_whole(host: Host) -> None:
+def test_a_desired_state_is_delivered_only_as_a_whole(host: Host) -> None:
     store.save_desired(host, wish_of("a"))
     assert not store.is_delivered(host)
     store.save_delivered(host, delivered(wish_of(reason="BootProven"), "a"))

@@ -21,7 +21,7 @@ from trialboot.core.trial.values import Condemned, Trial, first_reason
 from trialboot.core.words import Outcome, Phase, Said, shown
 
 LEAVE_LASTS: Final = 600.0
-"""Seconds from a leave to the boot that it is for. After that the reboot was called off."""
+"""Seconds from a permission to the boot that it is for. After that the reboot was called off."""
 CROWDED: Final = 450_000
 """Bytes of a board. On a larger one, nodes remember no successes."""
 

@@ -209,7 +209,7 @@ def test_who_is_next_counts_only_for_others_that_call_for_a_reboot(
 
 
 @pytest.mark.parametrize("answer", [Answer.WAIT, Answer.FAILED, Answer.AWAY])
-def test_a_no_becomes_a_leave_that_others_learn_of(answer: Answer) -> None:
+def test_a_no_becomes_a_permission_that_others_learn_of(answer: Answer) -> None:
     told = "by the operator's word, although worker-1 tries it first"
     assert overruled(Permission(answer=answer, why="worker-1 tries it first")) == turn(told)
 

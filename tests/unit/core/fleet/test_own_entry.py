@@ -64,7 +64,7 @@ def others(said: Said, count: int = ENOUGH) -> list[Entry]:
 # --- trying -------------------------------------------------------------------------------------
 
 
-def test_a_node_with_leave_is_trying_until_its_reboot_was_called_off() -> None:
+def test_a_node_with_permission_is_trying_until_its_reboot_was_called_off() -> None:
     assert say(trials.WAITING, minute=10) == TRYING
     assert say(trials.WAITING, TRYING, minute=19) == TRYING
     assert say(trials.WAITING, TRYING, minute=20) is None
@@ -74,7 +74,7 @@ def test_a_node_is_trying_while_it_is_not_known_what_it_runs() -> None:
     assert say(replace(trials.WAITING, running=None), TRYING, minute=600) == TRYING
 
 
-def test_a_node_on_trial_is_trying_even_if_its_files_have_changed_since_the_leave() -> None:
+def test_a_node_on_trial_is_trying_even_if_its_files_have_changed_since_the_permission() -> None:
     assert say(trials.TRYING, minute=600) == TRYING
     assert say(replace(trials.TRYING, candidate=trials.OTHER), TRYING) == TRYING
 
@@ -86,14 +86,14 @@ def test_who_may_go_without_an_entry_writes_none() -> None:
     assert say(trials.TRYING, rules=Rules(gate=Gate.CLOSED)) == TRYING
 
 
-def test_without_a_leave_there_is_nothing_to_say() -> None:
+def test_without_a_permission_there_is_nothing_to_say() -> None:
     for trial in (trials.STEADY, trials.WAITING, trials.TRYING, trials.BLESSED):
         assert say(trial, TRYING, claim=None) is None
     assert say(trials.STEADY, TRYING) is None
     assert say(Trial(), TRYING) is None
 
 
-def test_a_leave_is_for_the_candidate_that_was_armed_then() -> None:
+def test_a_permission_is_for_the_candidate_that_was_armed_then() -> None:
     assert say(replace(trials.WAITING, candidate=trials.OTHER), TRYING, minute=11) is None
 
 

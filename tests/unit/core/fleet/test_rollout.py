@@ -126,7 +126,7 @@ BAD_TWICE = {
     ),
 }
 STUCK = {
-    "a leave that was not used is never given back": (
+    "a permission that was not used is never given back": (
         "own_entry._result: _may_run(trial, claim, now) -> True"
     ),
     "a proof counts as trying for ever": (

@@ -35,7 +35,7 @@ TOLD = Tell(
 )
 
 
-def test_with_leave_the_candidate_gets_its_one_shot():
+def test_with_permission_the_candidate_gets_its_one_shot():
     taken = Turn(Move.TAKE, "this reboot tries 6.1-new: this node tries it first")
     assert take_turn(NOW) == taken
     assert take_turn(replace(NOW, once=OTHER.id)) == taken, "armed before there was a fleet"
@@ -159,7 +159,7 @@ def claimed(fingerprint):
         (replace(WAITING, fingerprint=Fingerprint("x")), claimed(NEW.fingerprint), False),
     ],
 )
-def test_a_candidate_waits_until_a_reboot_with_leave_took_it(waiting, membership, waits):
+def test_a_candidate_waits_until_a_reboot_with_permission_took_it(waiting, membership, waits):
     assert still_waits(TRIAL, waiting, membership, asks=membership.seen) is waits
     on_trial = replace(TRIAL, phase=Phase.TRIAL)
     assert not still_waits(on_trial, waiting, membership, asks=membership.seen)

@@ -222,7 +222,9 @@ class Laws:
         self.demand(after.alone not in failed, "what failed here goes alone once more")
         if event == GO_ALONE:
             same = (before.phase, before.candidate) == (after.phase, after.candidate)
-            self.demand(same and not decision.todo, "the word does more than lift the leave")
+            self.demand(
+                same and not decision.todo, "the word does more than spare it the permission"
+            )
         elif after.alone:
             kept = before.alone == after.alone and before.phase is Phase.ARMED
             self.demand(kept, "a candidate goes alone without a word")

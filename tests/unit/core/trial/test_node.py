@@ -29,7 +29,7 @@ def test_it_goes_on_with_other_reasons_and_in_other_boots() -> None:
     assert (second.since, third.since) == ("10:00", "10:00")
 
 
-def test_a_wish_that_is_told_twice_is_the_same() -> None:
+def test_a_desired_state_that_is_told_twice_is_the_same() -> None:
     first = following(FREE, CORDON)
     assert following(first, CORDON) == first
 
@@ -44,6 +44,6 @@ def test_a_free_node_has_no_cordon_that_began() -> None:
     assert following(CORDON, FREE) == FREE
 
 
-def test_a_wish_of_an_older_release_began_when_it_was_made() -> None:
+def test_a_desired_state_of_an_older_release_began_when_it_was_made() -> None:
     assert began(CORDON) == "10:00"
     assert following(CORDON, replace(CORDON, at="10:05")).since == "10:00"

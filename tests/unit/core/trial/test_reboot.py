@@ -90,7 +90,7 @@ def test_what_is_not_known_is_told() -> None:
     assert boots_another(Trial(), blind) is None
 
 
-def test_an_armed_candidate_without_leave_waits_and_the_known_good_boots() -> None:
+def test_an_armed_candidate_without_permission_waits_and_the_known_good_boots() -> None:
     first = "worker-1 tries it first"
     assert why_held_back(WAITING, OUTLOOK, no_permission=first) == first
     assert boots_another(WAITING, OUTLOOK, no_permission=first) is False

@@ -61,11 +61,11 @@ STORIES: dict[str, tuple[list[Sample], Outcome | None]] = {
     ),
     "it came and stayed": (samples((60, WAITS), (70, PASS), (100, PASS)), Outcome.SOUND),
     "sound at the deadline": (samples((570, PASS), (600, PASS)), Outcome.SOUND),
-    "what repairs gets overtime": (samples((600, RECOVERS), (749, RECOVERS)), None),
+    "what may recover gets overtime": (samples((600, RECOVERS), (749, RECOVERS)), None),
     "and no more": (samples((700, RECOVERS), (750, RECOVERS)), Outcome.WORSE),
-    "it has repaired, and has yet to stay so": (samples((700, RECOVERS), (720, PASS)), None),
-    "it has repaired": (samples((690, RECOVERS), (700, PASS), (730, PASS)), Outcome.SOUND),
-    "pods did not come, and what repairs has repaired": (
+    "it has recovered, and has yet to stay so": (samples((700, RECOVERS), (720, PASS)), None),
+    "it has recovered": (samples((690, RECOVERS), (700, PASS), (730, PASS)), Outcome.SOUND),
+    "pods did not come, and what may recover has recovered": (
         samples((590, RECOVERS), (600, WAITS), (630, WAITS)),
         Outcome.SOUND,
     ),
@@ -74,11 +74,11 @@ STORIES: dict[str, tuple[list[Sample], Outcome | None]] = {
         samples((560, OPEN), (600, FAIL)),
         Outcome.UNSURE,
     ),
-    "it is broken beside what repairs": (
+    "it is broken beside what may recover": (
         [Sample(at=at, checks=(FAIL, RECOVERS)) for at in (570, 600)],
         Outcome.WORSE,
     ),
-    "what was waited for did not come, and something repairs": (
+    "what was waited for did not come, and something may recover": (
         [Sample(at=at, checks=(WAITS, RECOVERS)) for at in (570, 600)],
         None,
     ),
