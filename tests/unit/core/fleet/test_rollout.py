@@ -129,11 +129,12 @@ STUCK = {
     "a permission that was not used is never given back": (
         "own_entry._result: _may_run(trial, claim, now) -> True"
     ),
-    "a proof counts as trying for ever": (
+    "a success counts as trying for ever": (
         "decision._is_busy: return not is_settled(entry, board.rules, now) -> return True"
     ),
     "nobody is ever late enough": (
-        "decision.ask: seconds_since(proof.at, now) >= late -> seconds_since(proof.at, now) < late"
+        "decision.ask: seconds_since(success.at, now) >= late -> "
+        "seconds_since(success.at, now) < late"
     ),
 }
 

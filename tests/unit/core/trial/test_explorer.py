@@ -215,13 +215,14 @@ def _broken(family: Family = Family.LIFE) -> dict[str, list[str]]:
 
 
 class _OneFamilyOfFleet(_OneFamily, FleetModel):
-    """The same where reboots need leave."""
+    """The same where reboots need permission."""
 
 
 REBOOTED: Final = {
     Family.LIFE: {
         "a reboot takes what has no permission": (
-            "turn._against_answer: '' if now.answer.leave.is_given else _told(now.answer) -> ''"
+            "turn._against_answer: '' if now.answer.permission.is_given else _told(now.answer) -> "
+            "''"
         ),
         "a one-shot from before the fleet stays in the loader": (
             "turn.take_turn: Move.TAKE_BACK if once is not None or needed else Move.STAY -> "
@@ -250,7 +251,9 @@ REBOOTED: Final = {
 
 
 @pytest.mark.parametrize(("family", "mutant"), _rows(REBOOTED))
-def test_a_wrong_law_for_reboots_that_need_leave_is_found_out(family: Family, mutant: str) -> None:
+def test_a_wrong_law_for_reboots_that_need_permission_is_found_out(
+    family: Family, mutant: str
+) -> None:
     explorer = Explorer(model=_OneFamilyOfFleet(family))
     with MUTANTS[mutant].alive():
         explorer.explore(NEAR - 1, stop_early=True)
