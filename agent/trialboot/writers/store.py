@@ -80,7 +80,7 @@ _SET_ASIDE: Final = regex(r"set aside as (\S+)")
 class Delivered:
     """What the API server has accepted, as far as we know."""
 
-    STORED_KEYS: ClassVar = {"desired": "wish"}
+    STORED_KEYS: ClassVar[dict[str, str]] = {"desired": "wish"}
 
     desired: DesiredState
     cordoned: bool

@@ -153,7 +153,7 @@ class Waiting:
 class Asked:
     """The last answer, for people and metrics."""
 
-    STORED_KEYS: ClassVar = {"permission": "leave"}
+    STORED_KEYS: ClassVar[dict[str, str]] = {"permission": "leave"}
 
     at: Timestamp
     permission: Permission

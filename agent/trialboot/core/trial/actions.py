@@ -77,7 +77,7 @@ class GiveUp:
 class Tell:
     """Store what the Node object should say, until the API server can be reached."""
 
-    STORED_KEYS: ClassVar = {"desired": "wish"}
+    STORED_KEYS: ClassVar[dict[str, str]] = {"desired": "wish"}
 
     desired: DesiredState
 

@@ -31,7 +31,7 @@ class Check:
     answer to its question, `with_true_answers` says at the end, by `idle` and `untried`.
     """
 
-    STORED_KEYS: ClassVar = {"conclusive": "proof", "may_recover": "mends"}
+    STORED_KEYS: ClassVar[dict[str, str]] = {"conclusive": "proof", "may_recover": "mends"}
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"idle", "untried"})
 
     name: str
