@@ -6,7 +6,7 @@ RUN = PYTHONPATH=agent $(PYTHON)
 
 STORIES = TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest --numprocesses=2 --dist=worksteal --capture=tee-sys -v -raR --reruns=2 --only-rerun=InfrastructureError
 
-.PHONY: help run demo rehearse quick test test-deep test-oldest test-machines test-system test-stories test-arm test-long lint format picture renew bench fleet deb rpm clean set-up
+.PHONY: help run demo rehearse quick test test-deep test-oldest test-machines test-system images test-stories test-arm test-long lint format picture renew bench fleet deb rpm clean set-up
 
 help:  ## say what there is
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 22
@@ -52,8 +52,14 @@ test-system: set-up
 	$(RUN) -m tests.system.roots
 	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and not long" --numprocesses=2 --dist=worksteal --durations=10 tests/system tests/unit/cluster
 
+images test-stories: export TRIALBOOT_GUESTS = bookworm trixie
+
+# The stories build their disk images themselves where this has not run.
+images: set-up
+	$(RUN) -m tests.vm.image
+
 test-stories: set-up
-	TRIALBOOT_GUESTS="bookworm trixie" $(STORIES) -m "vm and not long" -k "good_upgrade and trixie or incident_goes_back and bookworm or test_rehearsals and bookworm" tests/vm/test_stories.py tests/vm/test_rehearsals.py
+	$(STORIES) -m "vm and not long" -k "good_upgrade and trixie or incident_goes_back and bookworm or test_rehearsals and bookworm" tests/vm/test_stories.py tests/vm/test_rehearsals.py
 
 ARM = qemu-system-arm qemu-efi-aarch64 debootstrap
 

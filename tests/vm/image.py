@@ -1,7 +1,7 @@
 """Builds the disk that test machines boot, from Debian's packages, once a recipe.
 
-``python3 -m tests.vm.image`` prints where it is. Needs no loop device and mounts nothing on this
-machine: mmdebstrap makes the tree, mke2fs the file system, and one boot installs GRUB.
+``python3 -m tests.vm.image`` builds those chosen. Needs no loop device and mounts nothing on
+this machine: mmdebstrap makes the tree, mke2fs the file system, and one boot installs GRUB.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from tests.vm import command, disklayout, qemu
 from tests.vm.command import Progress
 from tests.vm.disklayout import ESP_UUID, ROOT_START, ROOT_UUID
 from tests.vm.errors import InfrastructureError
-from tests.vm.releases import BOOKWORM, OLD, RELEASES, USUAL, Architecture, Release
+from tests.vm.releases import BOOKWORM, OLD, RELEASES, USUAL, Architecture, Release, chosen
 
 _HERE = Path(__file__).parent
 _GUEST = _HERE / "guest"
@@ -418,4 +418,5 @@ def _run_first(
 
 
 if __name__ == "__main__":
-    print(build().disk)
+    for each in chosen():
+        print(build(each).disk)
