@@ -13,7 +13,9 @@ from tests.system.conftest import on_each_suite
 from tests.system.nspawn import Machine
 from tests.system.ours import host_of, judge, load, start
 from tests.system.packages import Installed
+from tests.unit.report.test_state import AT, outlook
 from trialboot.core.facts import BootId, Unknown
+from trialboot.core.trial.values import Trial
 from trialboot.core.verify.loadtest import (
     Accepted,
     KeptObject,
@@ -24,6 +26,8 @@ from trialboot.core.verify.loadtest import (
 )
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.core.words import Outcome
+from trialboot.report import state as report
+from trialboot.report.statefile import write_state
 from trialboot.verify.loadtest import MANIFEST, RESULT
 from trialboot.writers import objects, store
 
@@ -117,6 +121,19 @@ def test_objects_are_kept_after_a_sound_verdict_with_what_this_kernel_says(
     assert isinstance(probes["a tc program"], Accepted)
     # In a network namespace of its own, by a program of the host.
     assert isinstance(probes["MARK of ip6tables"], Accepted), probes["MARK of ip6tables"]
+
+
+def test_objects_are_kept_at_a_shutdown_only_if_the_next_boot_may_change_something(
+    machine: Machine,
+) -> None:
+    compile_objects(machine)
+    judge(machine, Outcome.SOUND)
+    for next_boot, is_kept in ((outlook(changes=()), False), (outlook(), True)):
+        view = report.View(at=AT, mode="observe", trial=Trial(), outlook=next_boot)
+        write_state(host_of(machine), report.state_of(view))
+        machine.run(("systemctl", "restart", "trialboot-before-reboot.service"))
+        assert host_of(machine).exists(MANIFEST) is is_kept
+    assert machine.run(("systemctl", "--failed", "--no-legend")) == ""
 
 
 @on_each_suite

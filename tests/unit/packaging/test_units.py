@@ -7,12 +7,17 @@ import shlex
 import shutil
 import subprocess
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 from tests.fakes.folder import folder_host
 from tests.unit.core.trial import test_machine as trials
+from tests.unit.report.test_state import AT, outlook
+from trialboot.core.facts import Unknown
 from trialboot.core.trial.values import Decision, Trial
+from trialboot.report import state as report
+from trialboot.report.statefile import write_state
 from trialboot.workers.late_start import LONGEST_START
 from trialboot.writers import store
 
@@ -70,7 +75,7 @@ def _analyze(*words: str) -> subprocess.CompletedProcess[str]:
 
 
 # Where Python is to be spared the hosts that have nothing to do.
-GUARDED = re.compile(r"^/bin/sh -c '(?:test ! -e|! grep -qs \"[^\"]+\") /[^|]+ \|\| exec (.*)'$")
+GUARDED = re.compile(r"^/bin/sh -c '(?:test|grep|! grep) [^|]+ \|\| exec (.*)'$")
 
 
 def test_every_unit_has_a_budget() -> None:
@@ -125,14 +130,35 @@ def test_a_shutdown_starts_python_only_where_a_trial_needs_it(
 ) -> None:
     if trial:
         store.save(folder_host(tmp_path), f"{place}/decision.json", Decision(trial=trial))
-    started = []
-    for name in ("ask", "take"):
-        (command,) = _options(f"trialboot-{name}.service")["ExecStop"]
-        here = command.replace(" /var", f" {tmp_path}/var").replace(" /run", f" {tmp_path}/run")
-        words = shlex.split(here.replace("/usr/bin/python3", "echo"))
-        said = subprocess.run(words, capture_output=True, text=True, check=True).stdout
-        started += [name] if said else []
-    assert started == starts
+    assert [name for name in ("ask", "take") if _starts_python(tmp_path, name)] == starts
+
+
+@pytest.mark.parametrize(
+    ("view", "starts"),
+    [
+        pytest.param({"outlook": outlook(changes=())}, False, id="no change"),
+        pytest.param({"outlook": outlook()}, True, id="a change"),
+        pytest.param({"outlook": outlook(changes=()), "outdated": "apt"}, True, id="outdated"),
+        pytest.param({"outlook": outlook(changes=Unknown("no menu"))}, True, id="not known"),
+        pytest.param({"outlook": None}, True, id="no snapshot yet"),
+        pytest.param(None, True, id="no daemon"),
+    ],
+)
+def test_a_shutdown_keeps_programs_unless_the_next_boot_is_known_to_change_nothing(
+    tmp_path: Path, view: dict[str, Any] | None, *, starts: bool
+) -> None:
+    if view:
+        state = report.state_of(report.View(at=AT, mode="observe", trial=Trial(), **view))
+        write_state(folder_host(tmp_path), state)
+    assert _starts_python(tmp_path, "before-reboot") is starts
+
+
+def _starts_python(root: Path, name: str) -> bool:
+    """Return whether the stop of a unit would start Python on the host in this folder."""
+    (command,) = _options(f"trialboot-{name}.service")["ExecStop"]
+    here = command.replace(" /var", f" {root}/var").replace(" /run", f" {root}/run")
+    words = shlex.split(here.replace("/usr/bin/python3", "echo"))
+    return bool(subprocess.run(words, capture_output=True, text=True, check=True).stdout)
 
 
 @pytest.mark.parametrize("name", SERVICES)
