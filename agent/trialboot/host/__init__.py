@@ -1,1 +1,1 @@
-"""The one way to the machine: files, commands, the bus, the clock, system calls, C libraries."""
+"""All access to the machine: files, commands, the bus, the clock, system calls, C libraries."""

@@ -1,7 +1,8 @@
-"""Returns the folders of the packages' own firmware and modules, also under kept trees.
+"""Returns the folders of the packages' own firmware and modules, even if kept trees cover them.
 
-On a known-good boot the second initrd (packaging/initramfs) mounts the kept trees over those of
-the packages, and these at `/run/trialboot`, until a package manager starts.
+On a known-good boot the second initrd (packaging/initramfs) mounts the kept trees over the
+packages' trees, and mounts the packages' trees at `/run/trialboot`, until a package manager
+starts.
 """
 
 from typing import Final
@@ -24,7 +25,7 @@ def modules_folder(host: Host, release: str) -> str:
 
 
 def second_initrd_ran(host: Host) -> bool:
-    """Return whether this boot's initrd has run our part: some initrds cannot have it."""
+    """Return whether this boot's initrd ran our part; some initrds cannot include it."""
     return host.exists(f"{_STATE}/second-initrd-ran")
 
 

@@ -1,4 +1,4 @@
-"""Calls bpf(2) by ctypes: lists, reads and loads eBPF programs, maps and links.
+"""Calls bpf(2) through ctypes: lists, reads and loads eBPF programs, maps and links.
 
 Layouts and numbers: include/uapi/linux/bpf.h of the kernel.
 """
@@ -48,12 +48,12 @@ PROGRAMS: Final = ObjectKind(PROG_GET_NEXT_ID, PROG_GET_FD_BY_ID, 240)
 MAPS: Final = ObjectKind(MAP_GET_NEXT_ID, MAP_GET_FD_BY_ID, 88)
 LINKS: Final = ObjectKind(LINK_GET_NEXT_ID, LINK_GET_FD_BY_ID, 64)
 _BTFS: Final = ObjectKind(BTF_GET_NEXT_ID, BTF_GET_FD_BY_ID, 32)
-_PROGRAM_NAME: Final = 64  # where struct bpf_prog_info and bpf_map_info have the name
+_PROGRAM_NAME: Final = 64  # offset of the name in struct bpf_prog_info and bpf_map_info
 _MAP_NAME: Final = 24
 _TAG: Final = slice(8, 16)
 _BTF_ID: Final = 128
 _FUNCTIONS: Final = 132
-"""Where struct bpf_prog_info has the size, the place and the number of its functions' records."""
+"""The offset in struct bpf_prog_info of the size, address and count of its function records."""
 _RECORD: Final = struct.Struct("=II")  # struct bpf_func_info: the first instruction, the type
 _VERIFIED: Final = 216
 _NUMBERED: Final = regex(r"_\d+$")
@@ -62,7 +62,7 @@ _SYSCALL.restype = ctypes.c_long
 _SYSCALL.argtypes = (ctypes.c_long, ctypes.c_int, ctypes.c_void_p, ctypes.c_uint)
 _MACHINE: Final = os.uname().machine
 _LSM_CGROUP: Final = 43
-_ROOM: Final = 64  # programs at one place, to begin with
+_ROOM: Final = 64  # initial capacity of a query, in programs
 _MOST_ROOM: Final = 4096
 _LOG: Final = 1 << 16  # bytes of the verifier's log that are kept
 _LOAD_TRIES: Final = 5  # the verifier answers EAGAIN while a signal is pending
@@ -88,7 +88,7 @@ def bpf(command: int, attributes: Attributes, machine: str = _MACHINE) -> int:
 
 
 def query(syscall: Syscall, target: int, kind: int, room: int = _ROOM) -> tuple[int, ...]:
-    """Return the ids of the programs of one attach type; none if the target was removed.
+    """Return the ids of the programs of one attach type; empty if the target was removed.
 
     Raises `OSError`, EINVAL for an attach type that the kernel does not know.
     """
@@ -109,9 +109,9 @@ def query(syscall: Syscall, target: int, kind: int, room: int = _ROOM) -> tuple[
 
 
 def ids(syscall: Syscall, kind: ObjectKind) -> Iterator[int]:
-    """Return the ids of all objects of a kind that the host has now.
+    """Yield the ids of all objects of one kind on the host.
 
-    None if the kernel is older than this kind of object. Raises `OSError`.
+    Yields nothing if the kernel predates this kind of object. Raises `OSError`.
     """
     last = 0
     while True:
@@ -168,7 +168,7 @@ def _fill(syscall: Syscall, descriptor: int, info: Attributes) -> None:
 
 
 def program_name(info: bytes) -> str:
-    """Return a program's name, which the kernel cuts to 15 characters."""
+    """Return a program's name, which the kernel truncates to 15 characters."""
     return _name(info, _PROGRAM_NAME)
 
 
@@ -188,9 +188,9 @@ def verified_instructions(info: bytes) -> int:
 
 
 def map_name(info: bytes) -> str:
-    """Return a map's name without the number of an endpoint or interface at its end.
+    """Return a map's name without its trailing endpoint or interface number.
 
-    `cilium_policy_00123`, cut to 15 characters, is `cilium_policy`.
+    `cilium_policy_00123`, truncated to 15 characters, becomes `cilium_policy`.
     """
     return _NUMBERED.sub("", _name(info, _MAP_NAME))
 
@@ -200,7 +200,7 @@ def _name(info: bytes, at: int) -> str:
 
 
 def function_type(syscall: Syscall, id_: int) -> tuple[int, int] | None:
-    """Return the id of a program's BTF, and the type of its first function there.
+    """Return the id of a program's BTF, and the type of its first function in it.
 
     None if the program has no BTF, or is gone. Raises `OSError`.
     """
@@ -220,7 +220,7 @@ def function_type(syscall: Syscall, id_: int) -> tuple[int, int] | None:
 
 
 def read_btf(syscall: Syscall, id_: int) -> bytes | None:
-    """Return the types that a program was loaded with; None if they are gone. Raises `OSError`."""
+    """Return the BTF that a program was loaded with; None if it is gone. Raises `OSError`."""
     descriptor = open_object(syscall, _BTFS, id_)
     if descriptor is None:
         return None
@@ -247,14 +247,14 @@ def create_map(
 ) -> int:
     """Create a map without a name; return its descriptor. Sizes in bytes. Raises `OSError`.
 
-    `inner` is the descriptor of a map like those that are its values.
+    `inner` is the descriptor of the template for the inner maps of a map of maps.
     """
     fields = struct.pack("=IIIIIII16s", kind, key, value, entries, flags, inner, 0, b"")
     return syscall(MAP_CREATE, ctypes.create_string_buffer(fields, len(fields)))
 
 
 def set_first_value(syscall: Syscall, descriptor: int, value: bytes, *, freeze: bool) -> None:
-    """Set the value of an array's first entry, for good if it is frozen. Raises `OSError`."""
+    """Set an array's first entry; `freeze` makes the map read-only. Raises `OSError`."""
     key, content = ctypes.create_string_buffer(4), ctypes.create_string_buffer(value, len(value))
     fields = struct.pack(
         "=IIQQQ", descriptor, 0, ctypes.addressof(key), ctypes.addressof(content), 0
@@ -276,7 +276,7 @@ def load_program(
 ) -> int:
     """Load a program, with a log of at most `room` bytes; return its descriptor.
 
-    Raises `ProgramRefusedError` with what the verifier has said.
+    Raises `ProgramRefusedError` with the verifier's log.
     """
     log = ctypes.create_string_buffer(room)
     code = ctypes.create_string_buffer(instructions, len(instructions))

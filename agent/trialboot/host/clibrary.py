@@ -1,4 +1,4 @@
-"""Calls functions of C libraries by ctypes."""
+"""Calls functions of C libraries through ctypes."""
 
 import ctypes
 import os
@@ -8,17 +8,17 @@ from typing import Final, TypeAlias
 from trialboot.core.errors import HostError
 
 Functions: TypeAlias = Mapping[str, tuple[object, tuple[object, ...]]]
-"""Name of a C function -> its result and its arguments."""
+"""Maps the name of a C function to its result type and argument types."""
 
 LIBC: Final = ctypes.CDLL(None, use_errno=True)
 _BOUND: Final[dict[str, ctypes.CDLL]] = {}
-"""The libraries that this process has in use."""
+"""The libraries that this process has loaded."""
 
 
 def bind(name: str, functions: Functions) -> ctypes.CDLL:
-    """Load a library by its soname: the search of ctypes would start programs.
+    """Load a library by its soname, because the library search of ctypes would start programs.
 
-    Raises `HostError` if it is not there, or has not all functions.
+    Raises `HostError` if the library or one of the functions is missing.
     """
     if name in _BOUND:
         return _BOUND[name]
@@ -34,7 +34,7 @@ def bind(name: str, functions: Functions) -> ctypes.CDLL:
 
 
 def checked(answer: int, call: str) -> int:
-    """Return the answer of a call to `LIBC`. Raises `OSError` if it says that the call failed."""
+    """Return the result of a call to `LIBC`. Raises `OSError` if it is negative."""
     if answer < 0:
         number = ctypes.get_errno()
         raise OSError(number, os.strerror(number), call)

@@ -1,7 +1,7 @@
 """Calls a function in a child process that may hang, use much memory or die.
 
-The child has limits of time and memory, and its own namespaces if the caller wants that. It dies
-with its parent. This is for calls that pass foreign input to the kernel.
+The child has time and memory limits, and optionally its own namespaces. It dies
+with its parent. This is for calls that pass untrusted input to the kernel.
 """
 
 import ctypes
@@ -21,7 +21,7 @@ NEW_NETWORK: Final = 0x40000000
 """CLONE_NEWNET: an empty network namespace."""
 
 _GRACE: Final = 5.0
-"""Seconds after its limit that a child may still take if it hangs in the kernel."""
+"""Extra seconds after the time limit, for a child that hangs in the kernel."""
 _MOST: Final = 1 << 20  # bytes of an answer
 _PIECE: Final = 1 << 16
 _PARENT_DEATH: Final = 1  # PR_SET_PDEATHSIG
@@ -30,9 +30,9 @@ _GOOD, _BAD = b"+", b"-"
 
 
 def call(function: Function, *, seconds: float, memory: int, namespaces: int = 0) -> bytes:
-    """Return the function's result from a child. Raises `HostError` that says how the child ended.
+    """Run a function in a child and return its result. Raises `HostError` if the child fails.
 
-    `memory` is the child's address space in bytes (RLIMIT_AS).
+    `memory` limits the child's address space in bytes (RLIMIT_AS).
     """
     receive, send = os.pipe()
     parent = os.getpid()
@@ -54,7 +54,7 @@ def call(function: Function, *, seconds: float, memory: int, namespaces: int = 0
 
 
 def _answer_in_time(receive: int, child: int, seconds: float) -> bytes:
-    """Return the answer; without one kill the child, and do not wait if it does not die."""
+    """Return the answer. On a timeout kill the child, and reap it only if it dies."""
     answer = _read(receive, seconds + _GRACE)
     if answer is None:
         os.kill(child, signal.SIGKILL)
@@ -67,13 +67,13 @@ def _answer_in_time(receive: int, child: int, seconds: float) -> bytes:
 def _answer(
     function: Function, send: int, parent: int, limits: tuple[float, int, int]
 ) -> NoReturn:
-    """Run the function in the child and write its answer. The child always ends here."""
+    """Run the function in the child and write its answer. The child always exits here."""
     try:
         _confine(parent, *limits)
         answer = _GOOD + function()
     except MemoryError:
         answer = _BAD + b"the memory it may have was not enough"
-    except BaseException as error:  # noqa: BLE001  the child must end here after any error
+    except BaseException as error:  # noqa: BLE001  the child must exit here after any error
         answer = _BAD + (str(error) or type(error).__name__).encode(errors="replace")
     try:
         with os.fdopen(send, "wb") as pipe:
@@ -97,7 +97,7 @@ def _confine(parent: int, seconds: float, memory: int, namespaces: int) -> None:
 
 
 def _read(receive: int, seconds: float) -> bytes | None:
-    """Read to the end; return None if nothing came in time. An answer is written at once."""
+    """Read to the end; None on a timeout. The child writes its whole answer at once."""
     poll = select.poll()
     poll.register(receive, select.POLLIN)
     if not poll.poll(seconds * 1000):

@@ -1,7 +1,7 @@
-"""Defines `Host`, the one door to the machine: root folder, programs, system bus, clock.
+"""Defines `Host`, the only interface to the machine: root folder, programs, system bus, clock.
 
-Everything that reads or changes a host goes through it. Tests hand in another one, and patch no
-modules.
+Everything that reads or changes a host goes through it. Tests pass in their own `Host` instead of
+patching modules.
 """
 
 import errno
@@ -34,9 +34,9 @@ def call_bus(
     timeout: float = 25.0,
     signature: str | None = None,
 ) -> Any:
-    """Call a method on the system bus. Raises `HostError` with the bus's own words.
+    """Call a method on the system bus. Raises `HostError` with the bus's error message.
 
-    `signature` has the types of the arguments, if they are not those that Python's have.
+    `signature` gives the D-Bus types of the arguments, if the Python types do not imply them.
     """
     import dbus  # noqa: PLC0415  costs 4 MiB and 25 ms: only callers of the bus pay for it
 
@@ -60,7 +60,7 @@ _UPTIME: Final = regex(r"\d{1,12}\.\d{1,9}", re.ASCII)
 class NotHandedInError(Exception):
     """A host that is only a folder was asked for a program, the bus or the time.
 
-    This is a mistake of a test. It is no `HostError`, which readers take for an answer.
+    This is a bug in a test. It is not a `HostError`, because readers treat those as results.
     """
 
 
@@ -73,14 +73,14 @@ _REAL: Final[Mapping[str, Callable[..., Any]]] = {
     "monotonic": time.monotonic,
 }
 _BY_ROOT: Any = None
-"""The function of `_REAL` for the root folder /, and for any other folder one that refuses."""
+"""A placeholder: replaced from `_REAL` if the root is /, otherwise by a function that raises."""
 
 
 @dataclass(frozen=True, slots=True)
 class Host:
     """The machine that this runs on, or a folder that looks like one.
 
-    A folder has only files: programs, bus and clock are those that are handed in.
+    A folder has only files: programs, bus and clock must be passed in.
     """
 
     root: Path = Path("/")
@@ -91,7 +91,7 @@ class Host:
     sleep: Callable[[float], None] = _BY_ROOT
     monotonic: Callable[[], float] = _BY_ROOT
     machine: str = os.uname().machine
-    """The architecture, as uname(2) has it."""
+    """The architecture, as uname(2) reports it."""
 
     def __post_init__(self) -> None:
         for name, real in _REAL.items():
@@ -105,15 +105,15 @@ class Host:
 
     @property
     def architecture(self) -> "Architecture":
-        """What differs by this host's architecture."""
-        from trialboot.core.architecture import (  # noqa: PLC0415  6 ms, and few processes ask
+        """The properties of this host's architecture."""
+        from trialboot.core.architecture import (  # noqa: PLC0415  6 ms, and few processes need it
             architecture_of,
         )
 
         return architecture_of(self.machine)
 
     def moment(self) -> Timestamp:
-        """Return the time as records have it: RFC 3339, in UTC, without fractions."""
+        """Return the time in the format of records: RFC 3339, in UTC, without fractions."""
         return timestamp_of(self.now())
 
     def boot_id(self) -> BootId:

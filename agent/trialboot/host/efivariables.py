@@ -24,7 +24,7 @@ GLOBAL: Final = "8be4df61-93ca-11d2-aa0d-00e098032b8c"
 _LARGEST: Final = 64 << 10
 _ATTRIBUTES: Final = 4
 _KEPT: Final = struct.pack("<I", 7)
-"""Non-volatile, for boot services and for the running system (8.2.1)."""
+"""Non-volatile, with boot service and runtime access (8.2.1)."""
 
 _GET_FLAGS: Final = 0x80086601
 _SET_FLAGS: Final = 0x40086602
@@ -39,9 +39,9 @@ def read(host: Host, name: str, vendor: str = GLOBAL) -> bytes | None:
 
 
 def write(host: Host, name: str, value: bytes, vendor: str = GLOBAL) -> None:
-    """Write a variable and read it back: some firmware reports success and writes nothing.
+    """Write a variable and read it back, because some firmware reports success and writes nothing.
 
-    An unchanged value is not written: the firmware's memory wears out.
+    An unchanged value is not written, because the firmware's memory wears out.
     """
     path, content = host.path(_file(name, vendor)), _KEPT + value
     before = _raw(path)
@@ -69,7 +69,7 @@ def remove(host: Host, name: str, vendor: str = GLOBAL) -> None:
 
 
 def options(host: Host) -> dict[str, LoadOption | Unknown]:
-    """Return what each `Boot####` starts, by the name of its variable.
+    """Return the load option of each `Boot####` variable, by variable name.
 
     A number with two names, such as `Boot000a` and `Boot000A`, has two entries here.
     """
@@ -110,7 +110,7 @@ def _names(host: Host) -> list[str]:
 
 @contextmanager
 def _mutable(path: str) -> Iterator[None]:
-    """Clear the immutable flag of variables that the kernel does not know; set it again after."""
+    """Temporarily clear the immutable flag, which the kernel sets on unknown variables."""
     guarded = _flags(path)
     if guarded & _IMMUTABLE:
         _set_flags(path, guarded & ~_IMMUTABLE)

@@ -1,4 +1,4 @@
-"""Asks whether another process has locked a file with fcntl(2)."""
+"""Checks whether another process has locked a file with fcntl(2)."""
 
 import fcntl
 import os
@@ -13,10 +13,10 @@ _FLOCK: Final = "hhqqi"
 
 
 def is_file_locked(lock: Path) -> bool:
-    """Return whether a process has locked a file; true if that cannot be read.
+    """Return whether a process has locked a file; true if the check fails.
 
-    F_GETLK takes no lock and needs no right to write. Closing the file releases only locks of this
-    process, which has none.
+    F_GETLK takes no lock and needs no write permission. Closing the file releases only locks of
+    this process, which has none.
     """
     request = struct.pack(_FLOCK, fcntl.F_WRLCK, os.SEEK_SET, 0, 0, 0)
     try:

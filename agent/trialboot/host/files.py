@@ -1,4 +1,4 @@
-"""Replaces and removes files so that a power cut leaves them whole."""
+"""Replaces and removes files so that a power cut cannot leave them half-written."""
 
 import os
 from collections.abc import Callable, Iterator
@@ -14,7 +14,7 @@ _T = TypeVar("_T")
 
 @contextmanager
 def errors_as(kind: type[TrialbootError], subject: str = "") -> Iterator[None]:
-    """Raise an error of ours for an `OSError`: with `subject`, or else the file that it names."""
+    """Convert an `OSError` to `kind`; the message names `subject`, or by default the file."""
     try:
         yield
     except OSError as error:
@@ -22,7 +22,7 @@ def errors_as(kind: type[TrialbootError], subject: str = "") -> Iterator[None]:
 
 
 def read_again(read: Callable[[], _T]) -> _T:
-    """Return what `read` does; call it twice if need be: a disk may then give what it did not."""
+    """Call `read`, and retry once on `OSError`, because a disk error may be transient."""
     try:
         return read()
     except OSError:
@@ -31,7 +31,7 @@ def read_again(read: Callable[[], _T]) -> _T:
 
 @contextmanager
 def named(path: Path) -> Iterator[None]:
-    """Name a file in each `OSError`: one from reading or writing what is open names none."""
+    """Add `path` to an `OSError` without a file name, such as one from read or write."""
     try:
         yield
     except OSError as error:
@@ -41,7 +41,7 @@ def named(path: Path) -> Iterator[None]:
 
 @contextmanager
 def opened(path: Place, flags: int = os.O_RDONLY) -> Iterator[int]:
-    """Open a file for a moment, by its descriptor, which no program inherits. Raises `OSError`."""
+    """Open a file and yield its close-on-exec descriptor. Raises `OSError`."""
     descriptor = os.open(path, flags | os.O_CLOEXEC)
     try:
         yield descriptor
@@ -50,11 +50,11 @@ def opened(path: Place, flags: int = os.O_RDONLY) -> Iterator[int]:
 
 
 def write_durably(path: Path, content: bytes, *, mode: int | None = 0o600) -> None:
-    """Replace a file as a whole: after a power cut the old one or the new one is there.
+    """Replace a file atomically: a power cut leaves either the old or the new content.
 
     Writes a draft in the same folder, syncs it, renames it, syncs the folder. This holds on disks
-    that obey flushes. Raises `OSError`, and then the old file is still there. Use no mode on vfat,
-    which has none.
+    that honour flushes. Raises `OSError`; the old file is intact unless only the final sync
+    failed. Pass `mode=None` on vfat, which has no modes.
     """
     draft = _draft_of(path)
     try:
@@ -74,7 +74,7 @@ def write_durably(path: Path, content: bytes, *, mode: int | None = 0o600) -> No
 
 
 def remove_durably(path: Path) -> bool:
-    """Remove a file and the draft that a power cut has left of it; return whether any was."""
+    """Remove a file and any draft left by a power cut; return whether either existed."""
     found = [each for each in (path, _draft_of(path)) if each.exists()]
     for each in found:
         each.unlink(missing_ok=True)
@@ -84,7 +84,7 @@ def remove_durably(path: Path) -> bool:
 
 
 def remove_draft(path: Path) -> None:
-    """Remove what a power cut has left of a draft of this file, but not the file."""
+    """Remove a file's draft left by a power cut, but not the file itself."""
     _draft_of(path).unlink(missing_ok=True)
 
 
@@ -99,13 +99,13 @@ def sync_folder(folder: Path) -> None:
 
 
 def make_folder(folder: Path) -> None:
-    """Make a folder for root alone, durably; do nothing if it exists. Raises `OSError`."""
+    """Durably create a folder with mode 0700; do nothing if it exists. Raises `OSError`."""
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     sync_folder(folder.parent)
 
 
 def remove_if_empty(folder: Path) -> None:
-    """Remove a folder of ours, durably. One that has files, is a mount point or a link stays."""
-    with suppress(OSError):  # an empty folder that stays does no harm
+    """Durably remove a folder, unless it is not empty, a mount point or a link."""
+    with suppress(OSError):  # a leftover empty folder does no harm
         folder.rmdir()
         sync_folder(folder.parent)

@@ -1,4 +1,4 @@
-"""Does what only the first process of a machine has to do: mounts, and the power switch."""
+"""Does the work of PID 1: mounts the basic file systems and powers the machine off."""
 
 import ctypes
 import os

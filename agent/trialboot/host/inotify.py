@@ -1,4 +1,4 @@
-"""Watches folders for changes, by inotify(7)."""
+"""Watches folders for changes with inotify(7)."""
 
 import ctypes
 import os

@@ -1,4 +1,4 @@
-"""Finds programs of a host by their name."""
+"""Finds a host's programs by name."""
 
 from trialboot.host.door import Host
 from trialboot.host.programs import SEARCH_PATH

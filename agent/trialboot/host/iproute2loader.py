@@ -1,7 +1,7 @@
-"""Loads eBPF objects in the form of iproute2 into the kernel by bpf(2), and unloads them again.
+"""Loads eBPF objects in iproute2's format into the kernel with bpf(2), and unloads them again.
 
-Nothing is attached or pinned, and each object gets maps of its own. The tail calls are loaded, and
-not put into their maps: the verifier looks at each program alone.
+Nothing is attached or pinned, and each object gets maps of its own. The tail calls are loaded but
+not added to their maps, because the verifier checks each program separately.
 """
 
 import errno
@@ -32,34 +32,35 @@ from trialboot.host.bpf import (
 )
 
 Kind: TypeAlias = tuple[int, int]
-"""BPF_PROG_TYPE_* and the BPF_* type that it is to be attached as."""
+"""BPF_PROG_TYPE_* and the BPF_* expected attach type."""
 
 TABLES: Final = frozenset({1, 5, 9, 10, 11})  # hash, per CPU, LRU of both, LPM trie
 ENTRIES: Final = 1024
-"""Tables are made this small: their size costs memory, and the verifier does not check it."""
+"""The maximum entries of a table: its size costs memory, and the verifier does not check it."""
 
 _SCHED_CLS: Final = 3
 _TAIL_CALL: Final = regex(r"\d+/.*", re.ASCII)
 _OF_MAPS: Final = frozenset({12, 13})  # array and hash of maps
 _ANY_INNER: Final = Map(kind=2, key=4, value=1 << 19, entries=1)
-"""Where the object does not say it: Cilium's agent makes these maps before its programs."""
+"""The inner map if the object defines none: Cilium's agent creates these maps beforehand."""
 _MAP, _VALUE = 1, 2  # BPF_PSEUDO_MAP_FD, BPF_PSEUDO_MAP_VALUE
-_STEPS, _BRIEF = 1, 4  # log levels: each step; the result alone
+_STEPS, _BRIEF = 1, 4  # log levels: each step; only the result
 _ROOM: Final = {_STEPS: 16 << 20, _BRIEF: 1 << 20}
-_INTERNAL: Final = {524: "ENOTSUPP"}  # a number for use inside the kernel; the verifier returns it
+_INTERNAL: Final = {524: "ENOTSUPP"}  # a kernel-internal errno that the verifier returns
 
 
 class _NotMadeError(Exception):
-    """A map was not made, which says nothing about the programs."""
+    """A map could not be created, which says nothing about the programs."""
 
 
 def load_object(
     found: Object, name: str, only: frozenset[str], kind_of: Callable[[str], Kind | None]
 ) -> Accepted | RefusedProgram | Unknown:
-    """Load the programs of an object, or `only` some; the first one that is not taken ends it.
+    """Load the programs of an object, or `only` some; stop at the first that is not accepted.
 
-    `name` is its file name, which says the type of its tail calls; `kind_of` knows the types of
-    other sections. Call it in a child process: it may lock as much memory as it needs.
+    `name` is its file name, which determines the type of its tail calls; `kind_of` returns the
+    types of other sections. Call it in a child process, because it lifts the limit on locked
+    memory.
     """
     with suppress(OSError, ValueError):  # Linux counts maps as locked memory up to 5.10
         resource.setrlimit(resource.RLIMIT_MEMLOCK, (resource.RLIM_INFINITY,) * 2)
@@ -82,14 +83,14 @@ def load_object(
 
 
 def _kind(section: str, name: str, kind_of: Callable[[str], Kind | None]) -> Kind:
-    """Return the type of a program; all that share a map of tail calls have the same."""
+    """Return the type of a program; programs that share a tail call map have the same type."""
     of_object = XDP if name.endswith(XDP_OBJECT) else _SCHED_CLS
     known = None if _TAIL_CALL.fullmatch(section) else kind_of(section)
     return known if known and known[0] not in (XDP, _SCHED_CLS) else (of_object, 0)
 
 
 def _with_maps(found: Object, code: Code, made: dict[int, int], opened: ExitStack) -> bytes:
-    """Return the instructions with the descriptors of their maps, which are made if need be."""
+    """Return the instructions with map descriptors filled in; create the maps as needed."""
     instructions = bytearray(code.instructions)
     for one in code.references:
         if one.map not in made:
@@ -124,8 +125,8 @@ def _load(
 ) -> AcceptedProgram | RefusedProgram | Unknown:
     """Load a program and unload it.
 
-    After a refusal it is loaded once more, with a log of the verifier's steps; not after «too
-    large», because that log has a million steps.
+    After a refusal it is loaded once more, with a log of the verifier's steps; this is skipped
+    after E2BIG, because that log has a million steps.
     """
     first = _load_once(code, instructions, kind, licence, _BRIEF)
     if not isinstance(first, RefusedProgram) or first.error == "E2BIG":

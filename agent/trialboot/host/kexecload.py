@@ -1,4 +1,4 @@
-"""Calls kexec_file_load(2) by ctypes: stages a kernel in memory, or removes it again.
+"""Calls kexec_file_load(2) through ctypes: stages a kernel in memory, or removes it again.
 
 reboot(2) with LINUX_REBOOT_CMD_KEXEC starts the staged kernel; any other reboot loses it. Number
 and flags: arch/x86/entry/syscalls/syscall_64.tbl and include/uapi/linux/kexec.h.
@@ -26,7 +26,7 @@ _NO_INITRAMFS: Final = 0x4
 
 
 def stage(kernel: Path, initrds: Sequence[Path], command_line: str) -> None:
-    """Load a kernel into memory, with its initrds joined to one. Raises `OSError`."""
+    """Load a kernel into memory, with its initrds concatenated. Raises `OSError`."""
     with ExitStack() as files:
         image = os.open(kernel, os.O_RDONLY | os.O_CLOEXEC)
         files.callback(os.close, image)
@@ -43,7 +43,7 @@ def unstage() -> None:
 
 
 def joined(initrds: Sequence[Path]) -> BinaryIO:
-    """Open the only initrd, or join several: each is padded to a multiple of four bytes.
+    """Open the only initrd, or concatenate several, each padded to a multiple of four bytes.
 
     Linux, Documentation/driver-api/early-userspace/buffer-format.rst.
     """

@@ -1,7 +1,7 @@
 """Unpacks module files and looks up aliases of modules, with libkmod and libzstd.
 
-Both are C libraries, called by ctypes: `modinfo` or `modprobe --resolve-alias` would need one
-process for each question. Python has xz and gzip, and libkmod unpacks those no faster.
+Both are C libraries, called through ctypes, because `modinfo` or `modprobe --resolve-alias` would
+need one process for each lookup. Python has xz and gzip, and libkmod unpacks those no faster.
 """
 
 import ctypes
@@ -18,7 +18,7 @@ from trialboot.core.errors import HostError
 from trialboot.host.clibrary import Functions, bind
 
 MOST: Final = 64 << 20
-"""Largest size of a module file, packed or unpacked, in bytes: 64 MiB."""
+"""The maximum size of a module file, packed or unpacked, in bytes."""
 
 LIBKMOD: Final = "libkmod.so.2"
 LIBZSTD: Final = "libzstd.so.1"
@@ -39,7 +39,7 @@ _PREFIX, _VALUES, _CHILDREN = 0x80000000, 0x40000000, 0x20000000  # libkmod/libk
 _NUMBER: Final = struct.Struct(">I")
 _LONGEST_WORD: Final = 2048  # libkmod joins the folder and a path in PATH_MAX bytes
 _LONGEST_TEXT: Final = 1 << 16  # a module with all that it depends on
-_DEEPEST: Final = 4096  # letters of the longest alias; libkmod recurses once for each
+_DEEPEST: Final = 4096  # characters in the longest alias; libkmod recurses once for each
 
 _KMOD_FUNCTIONS: Final[Functions] = {
     "kmod_new": (ctypes.c_void_p, (ctypes.c_char_p, ctypes.c_void_p)),
@@ -101,8 +101,8 @@ def look_up(
     """Return the modules of a kernel's folder for each alias, as modprobe finds them.
 
     Modules built into the kernel are included. This host's modprobe.d (blacklists, own aliases) is
-    ignored, so that the answers of several kernels can be compared. Raises `HostError` without the
-    library or without a complete index; `known` stores which indexes are complete.
+    ignored, so that the results for several kernels can be compared. Raises `HostError` without
+    the library or without a complete index; `known` caches which indexes are complete.
     """
     kmod = bind(library, _KMOD_FUNCTIONS)
     whole = {} if known is None else known
@@ -120,7 +120,7 @@ def _too_large(most: int) -> HostError:
 
 
 def _joined(pieces: Iterable[bytes], refusal: type[Exception], most: int) -> memoryview:
-    """Join the pieces in one buffer: the largest modules should not be in memory twice."""
+    """Join the pieces in one buffer, so that a large module is not in memory twice."""
     content = bytearray()
     try:
         for piece in pieces:
@@ -158,8 +158,8 @@ def _pieces_of_gzip(packed: bytes) -> Iterator[bytes]:
 def _check_index(path: Path, known: MutableMapping[str, str]) -> None:
     """Raise `HostError` if an index is incomplete or damaged: libkmod would crash.
 
-    It would read beyond the end of the file, or overflow its stack. The check takes 15 ms for a
-    distribution's kernel, so `known` stores the files that have passed.
+    libkmod would read beyond the end of the file, or overflow its stack. The check takes 15 ms for
+    a distribution's kernel, so `known` stores the files that have passed.
     """
     try:
         with path.open("rb") as file:
@@ -178,7 +178,7 @@ def _check_index(path: Path, known: MutableMapping[str, str]) -> None:
 
 
 def _is_index(raw: bytes) -> bool:
-    """Return whether each node that can be reached is completely in the file, and only once."""
+    """Return whether each reachable node is completely in the file and is reached only once."""
     magic, version, root = _INDEX.unpack_from(raw)
     if (magic, version) != _INDEX_BEGINS:
         return False
@@ -198,7 +198,7 @@ def _is_index(raw: bytes) -> bool:
         except (struct.error, IndexError, ValueError):
             return False
         walked += end - at
-        if walked > len(raw):  # nodes that lie in one another
+        if walked > len(raw):  # overlapping nodes
             return False
         waiting += [(child, depth + 1) for child in children if child]
     return True
@@ -231,7 +231,7 @@ def _end_of_text(raw: bytes, at: int) -> int:
 
 @contextmanager
 def _context(kmod: ctypes.CDLL, folder: Path) -> Iterator[int]:
-    nothing = (ctypes.c_char_p * 1)(None)  # no folder of configuration
+    nothing = (ctypes.c_char_p * 1)(None)  # no configuration folders
     context = kmod.kmod_new(os.fsencode(folder), ctypes.byref(nothing))
     if not context:
         raise HostError(f"libkmod cannot open {folder}")
@@ -253,7 +253,7 @@ def _modules_for(kmod: ctypes.CDLL, context: int, alias: str) -> tuple[str, ...]
         context, alias.encode(errors="surrogateescape"), ctypes.byref(modules)
     )
     if problem == _INVALID:
-        return ()  # no valid alias for libkmod, so no module has it: brackets do not match
+        return ()  # libkmod rejects an alias with unmatched brackets, so no module has it
     if problem < 0:
         raise HostError(f"libkmod cannot look up {alias}: {os.strerror(-problem)}")
     try:

@@ -1,8 +1,8 @@
 """Loads whole eBPF objects into the kernel with libbpf, and unloads them again.
 
-libbpf is a C library, called by ctypes (libbpf.h, from 0.3 to 1.x). Nothing is attached or pinned:
-the pin paths of maps are removed, so no bpffs is changed and no map of a running CNI is used.
-Tables are made small: their size costs memory, and the verifier does not check it.
+libbpf is a C library, called through ctypes (libbpf.h, from 0.3 to 1.x). Nothing is attached or
+pinned: the pin paths of maps are removed, so no bpffs is changed and no map of a running CNI is
+used. Tables are made small: their size costs memory, and the verifier does not check it.
 """
 
 import ctypes
@@ -28,15 +28,15 @@ from trialboot.host.iproute2loader import ENTRIES, TABLES, Kind, load_object
 LIBRARIES: Final = ("libbpf.so.1", "libbpf.so.0")
 
 _TYPES: Final = (("xdp", 6), ("tc", 3), ("tcx", 3), ("classifier", 3))
-"""Section names up to their first `/` that some libbpf does not know: BPF_PROG_TYPE_*."""
+"""BPF_PROG_TYPE_* by section name (up to the first `/`), for names that some libbpf lacks."""
 _SCHED_CLS: Final = 3
 _CGROUP: Final = "cgroup/"  # Cilium left it out of the names of its sections up to 1.10
 _USUAL, _BRIEF = 0, 4  # log levels: libbpf's default; the verifier's result without its steps
 _TOO_LARGE: Final = "E2BIG"
 _NOT_OPENED: Final = "libbpf cannot open it"
 _WARNINGS: Final = 0  # LIBBPF_WARN
-_LONGEST: Final = 16 << 20  # of one message: the verifier's log is one
-_FIRST_LINES, _LAST_LINES = 20, 200  # of a message that are kept
+_LONGEST: Final = 16 << 20  # bytes of one message; the verifier's whole log is one message
+_FIRST_LINES, _LAST_LINES = 20, 200  # lines kept of each message
 _Print: Final = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_int, ctypes.c_char_p, ctypes.c_void_p)
 _POINTER, _TEXT, _INT = ctypes.c_void_p, ctypes.c_char_p, ctypes.c_int
 _FUNCTIONS: Final = {
@@ -66,7 +66,7 @@ _SIZES: Final = {
     "bpf_map__set_max_entries": (_INT, (_POINTER, ctypes.c_uint32)),
 }
 _NAMES: Final = {os.strerror(number): name for number, name in errno.errorcode.items()} | {
-    "Unknown error 524": "ENOTSUPP"  # a number for use inside the kernel; the verifier returns it
+    "Unknown error 524": "ENOTSUPP"  # a kernel-internal errno that the verifier returns
 }
 
 
@@ -82,7 +82,7 @@ def find_library(names: tuple[str, ...] = LIBRARIES) -> ctypes.CDLL | Unknown:
     for name in names:
         try:
             return bind(name, _FUNCTIONS | _SIZES)
-        except HostError as error:  # noqa: PERF203  of two
+        except HostError as error:  # noqa: PERF203  only two names
             why.append(str(error))
     return Unknown("; ".join(why))
 
@@ -92,11 +92,11 @@ def load(
 ) -> Accepted | RefusedProgram | Unknown:
     """Load a whole object, or `only` some of its programs, and unload it.
 
-    `name` is its file name, which may say its type.
+    `name` is its file name, which may determine its type.
 
-    After a refusal it is loaded once more, with a log of the verifier's last steps; not after «too
-    large», because that log has a million steps. Needs the capabilities to load programs. Call it
-    in a child process, because it may crash.
+    After a refusal it is loaded once more, with a log of the verifier's last steps; this is
+    skipped after E2BIG, because that log has a million steps. Needs the capabilities to load
+    programs. Call it in a child process, because it may crash.
     """
     if isinstance(library, Unknown):
         return library
@@ -108,7 +108,7 @@ def load(
         return Unknown(str(error))
     first = _load(library, content, name, only, _BRIEF)
     if isinstance(first, Unknown) and first.why.startswith(_NOT_OPENED):
-        with suppress(ValueError):  # an old libbpf does not know all that is in newer objects
+        with suppress(ValueError):  # an old libbpf cannot parse everything in newer objects
             return load_object(parse_object(raw), name, only, partial(_kind_of, library))
     if not isinstance(first, RefusedProgram) or first.error == _TOO_LARGE:
         return first
@@ -148,7 +148,7 @@ def _load(
 
 
 def _choose(library: ctypes.CDLL, object_: int, only: frozenset[str]) -> None:
-    """Leave out the other programs, if only some are to be loaded."""
+    """Disable the programs that are not in `only`, unless it is empty."""
     for program in _each(library, "programs", object_) if only else ():
         is_wanted = library.bpf_program__name(program).decode(errors="replace") in only
         library.bpf_program__set_autoload(program, is_wanted)
@@ -200,7 +200,7 @@ def _each(library: ctypes.CDLL, what: str, object_: int) -> Iterator[int]:
 
 @contextmanager
 def _messages(library: ctypes.CDLL) -> Iterator[list[str]]:
-    """Collect the lines of libbpf's warnings; of a long message only the first and last lines."""
+    """Collect the lines of libbpf's warnings; keep only both ends of a long message."""
     lines: list[str] = []
     callback = _Print(_collector(lines))
     before = library.libbpf_set_print(ctypes.cast(callback, _POINTER))

@@ -1,6 +1,6 @@
 """Finds the modules that a kernel's tree has only as links to the tree of another kernel.
 
-On Fedora, RHEL and SUSE a driver from outside the kernel is installed for one kernel, and all
+On Fedora, RHEL and SUSE an out-of-tree driver is installed for one kernel, and all
 others get a link to it, in `weak-updates`.
 """
 
@@ -16,9 +16,9 @@ _TREES: Final = ("/lib/modules/", "/usr/lib/modules/")
 
 
 def linked_modules(host: Host, folder: str, tree: Tree) -> dict[str, Path | None]:
-    """Map the links that lead out of a module tree to their modules; to None if they are gone.
+    """Map the links that lead out of a module tree to their targets; None if dangling.
 
-    `folder` is the path of the tree, with the trees of the other kernels beside it.
+    `folder` is the path of the tree, next to the trees of the other kernels.
     """
     places = {
         name: _outside(host, folder, name, text) for name, text in tree.links if is_module(name)
@@ -27,9 +27,9 @@ def linked_modules(host: Host, folder: str, tree: Tree) -> dict[str, Path | None
 
 
 def with_linked(host: Host, folder: str, tree: Tree, cache: Cache) -> Tree:
-    """Return a module tree in which such a link is the module that it leads to.
+    """Return a module tree in which links to modules outside it count as those modules.
 
-    One that leads nowhere is left out: for depmod it is no module. Raises `OSError`.
+    A dangling link is left out, because depmod does not count it as a module. Raises `OSError`.
     """
     linked = linked_modules(host, folder, tree)
     if not linked:
@@ -49,7 +49,7 @@ def with_linked(host: Host, folder: str, tree: Tree, cache: Cache) -> Tree:
 
 
 def _outside(host: Host, folder: str, name: str, text: str) -> Path | None:
-    """Return where a link leads to; None if that is in its own tree.
+    """Return the target of a link; None if it is inside the link's own tree.
 
     Absolute links name /lib/modules, but the trees may be mounted elsewhere (`bind_mounts`).
     """

@@ -24,11 +24,11 @@ _MOUNTS: Final = "/proc/self/mountinfo"
 _MOUNT: Final = regex(
     r"\d+ \d+ (\d{1,9}:\d{1,9}) (\S+) (\S+) [^\n]*? - (\S+) (?:(\S*) (\S+))?", re.ASCII
 )
-"""Device, root, place, file system, source, its own options; there may be more before the dash."""
+"""Device, root, mount point, type, source, superblock options; skips other fields before `-`."""
 _SECTOR: Final = 512
 _REMOTE: Final = frozenset({"nfs", "nfs4", "cifs", "smb3", "ceph"})
 _SESSIONS: Final = ("session", "nvme-fabrics")
-"""What the folder of a remote disk lies in, below /sys/devices."""
+"""Name prefixes of the folders below /sys/devices that contain remote disks."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +44,7 @@ class Mount:
     is_read_only: bool = False
     """Whether the file system itself is read-only: a unit's sandbox changes only the mount."""
     source: str = ""
-    """A device's path, or what else the file system calls its place: POOL/DATASET on ZFS."""
+    """A device's path, or the file system's own name for its source: POOL/DATASET on ZFS."""
 
     @property
     def dataset(self) -> str:
@@ -53,14 +53,14 @@ class Mount:
 
 
 def mounts_of(host: Host) -> tuple[Mount, ...] | Unknown:
-    """Return all mounts, in the order in which they were made."""
+    """Return all mounts, in the order in which they were mounted."""
     try:
         return _parse(host.read_text(_MOUNTS))
     except HostError as error:
         return Unknown(str(error))
 
 
-@lru_cache(maxsize=1)  # one look asks for the mounts of many paths
+@lru_cache(maxsize=1)  # one snapshot asks for the mounts of many paths
 def _parse(text: str) -> tuple[Mount, ...]:
     matches = map(_MOUNT.match, text.splitlines())
     fields = (match.groups(default="") for match in matches if match)
@@ -71,7 +71,7 @@ def _parse(text: str) -> tuple[Mount, ...]:
 
 
 def mount_of(host: Host, path: str) -> Mount | Unknown:
-    """Return the mount that has a path; of several at one place the last one covers the others."""
+    """Return the mount that contains a path; of several at one mount point, the last."""
     mounts = mounts_of(host)
     if isinstance(mounts, Unknown):
         return mounts
@@ -82,7 +82,7 @@ def mount_of(host: Host, path: str) -> Mount | Unknown:
 
 
 def device_kind(host: Host, number: str) -> str | Unknown:
-    """Return `partition` if GRUB can write a block device directly, else the layer in between."""
+    """Return `partition` if GRUB can write a block device directly, or the layer between."""
     folder = host.path(f"/sys/dev/block/{number}")
     if not folder.exists():
         return Unknown(f"/sys/dev/block/{number} is not there")
@@ -103,7 +103,7 @@ def _mapping(uuid: Path) -> str:
 
 
 def remote_part(host: Host, mount: Mount) -> str | Unknown:
-    """Return what of a mount lies on the network: its file system, or a disk; empty if nothing."""
+    """Return a mount's network file system type or remote disk; empty if it is local."""
     if mount.file_system in _REMOTE:
         return mount.file_system
     device = host.path(f"/sys/dev/block/{mount.device}")
@@ -116,9 +116,10 @@ def remote_part(host: Host, mount: Mount) -> str | Unknown:
 
 
 def devices_below(device: Path) -> Iterator[Path]:
-    """Yield a block device and all that it lies on: arrays, volumes, partitions and disks.
+    """Yield a block device and all devices below it: arrays, volumes, partitions and disks.
 
-    Each is its folder in /sys. That of a partition is in the folder of its disk or array.
+    Each device is its folder in /sys. A partition's folder is inside the folder of its disk or
+    array.
     """
     yield device
     for folder in (device, device.parent):
@@ -137,16 +138,16 @@ def device_name(path: str) -> str:
 
 
 def disks_below(host: Host, mount: Mount) -> tuple[str, ...]:
-    """Return the kernel's names of the disks, sorted: `sda`. Raises `OSError`.
+    """Return the kernel's names of a mount's disks, such as `sda`, sorted. Raises `OSError`.
 
-    Without an initrd the source of the root is `/dev/root`, and btrfs has no device of its own: so
-    both the source and /sys are asked.
+    Without an initrd the source of the root is `/dev/root`, and btrfs has no device of its own, so
+    both the source and /sys are checked.
     """
     device = host.path(f"/sys/dev/block/{mount.device}")
     names = {device_name(mount.source)}
     if device.exists():
         names |= {below.name for below in devices_below(device.resolve())}
-    # Arrays and volumes are listed beside the disks.
+    # Arrays and volumes are listed along with the disks.
     listed = host.path("/sys/block").glob("*")
     disks = sorted(path.name for path in listed if not any(path.glob("slaves/*")))
     return tuple(disk for disk in disks if any(_is_on(name, disk) for name in names))
@@ -170,7 +171,7 @@ def block_size(host: Host, number: str) -> int:
 def udev_words(host: Host, number: str) -> dict[str, str] | Unknown:
     """Return udev's properties of a block device: its partition, its file system.
 
-    The lines `E:NAME=VALUE` of /run/udev/data; systemd's own tools read them too
+    These are the lines `E:NAME=VALUE` of /run/udev/data; systemd's own tools read them too
     (src/libsystemd/sd-device/sd-device.c of https://github.com/systemd/systemd).
     """
     try:
@@ -182,18 +183,18 @@ def udev_words(host: Host, number: str) -> dict[str, str] | Unknown:
 
 
 def checkpoint_journal(folder: Path, *, rehearse: bool = False) -> str:
-    """Write the journal of ext3/ext4 to its final place. Return a note if that failed.
+    """Checkpoint the journal of an ext3/ext4 file system. Return a note if that failed.
 
     GRUB does not replay the journal: after a power cut it would not see a rename that is only in
     the journal. On vfat and ext2 the fsync of file and folder is enough. If the kernel does not
-    know the call, the file system itself does it within a minute or so, and at unmount.
+    know the call, the file system checkpoints by itself within a minute or so, and at unmount.
     """
     try:
         with opened(folder, os.O_DIRECTORY) as descriptor:
             fcntl.ioctl(descriptor, _CHECKPOINT, struct.pack("I", _DRY_RUN if rehearse else 0))
     except OSError as error:
-        # ENODEV: there is no journal. EPERM at a rehearsal: the snapshot worker may not make this
-        # call, but the pin worker may, and only that one writes.
+        # ENODEV: there is no journal. EPERM in a dry run: the snapshot worker may not make this
+        # call, but the pin worker may, and only the pin worker writes.
         if error.errno == errno.ENODEV or (rehearse and error.errno == errno.EPERM):
             return ""
         return f"the journal below {folder} is not written through: {error.strerror}"

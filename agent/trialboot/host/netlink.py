@@ -18,8 +18,8 @@ Netlink: TypeAlias = Callable[[bytes], Iterable[bytes]]
 Attributes: TypeAlias = dict[int, bytes]
 """The attributes of a message by type (without the flags of a type)."""
 
-FAMILIES: Final = {2: 4, 10: 16}  # bytes of an address of IPv4 and IPv6; others are ignored
-TRIES: Final = 5  # of a dump
+FAMILIES: Final = {2: 4, 10: 16}  # address size in bytes of IPv4 and IPv6; others are ignored
+TRIES: Final = 5  # attempts per dump
 _LARGEST_ERROR: Final = 4095  # MAX_ERRNO of the kernel
 _PAUSE: Final = 0.05  # seconds between two tries
 _GET_LINK: Final = 18
@@ -31,9 +31,9 @@ _ATTRIBUTE: Final = struct.Struct("=HH")
 
 
 def exchange(request: bytes, protocol: int = 0) -> Iterator[bytes]:
-    """Send one request and return each datagram as it arrives. Raises `OSError`.
+    """Send one request and yield each datagram as it arrives. Raises `OSError`.
 
-    The usual `protocol` is rtnetlink.
+    The default `protocol` is rtnetlink.
     """
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, protocol) as netlink:
         netlink.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 20)
@@ -62,7 +62,7 @@ def dump(
 
 
 def ask(netlink: Netlink, kind: int, body: bytes, *, flags: int = 0) -> tuple[bytes, ...]:
-    """Return the bodies of the messages that answer a request without dump. Raises `OSError`."""
+    """Return the bodies of the messages that answer a non-dump request. Raises `OSError`."""
     # With NLM_F_ACK the kernel ends the answer as it ends a dump: with an error, or the number 0.
     header = struct.pack("=IHHII", 16 + len(body), kind, 0x5 | flags, 1, 0)
     return parse_dump(netlink(header + body))
@@ -76,7 +76,7 @@ def dump_links(netlink: Netlink, sleep: Callable[[float], None]) -> tuple[bytes,
 def link_name(body: bytes) -> tuple[int, bytes]:
     """Return ifindex and name of an RTM_NEWLINK message; the name may have any bytes.
 
-    The kernel puts the name first. To stop there saves a third of the time for all links.
+    The kernel puts the name first. Stopping there saves a third of the time for all links.
     Raises `OSError` if the message is cut short.
     """
     (number,) = unpack("=4xi", body)
@@ -150,17 +150,17 @@ def cut_short() -> OSError:
 
 
 def text(raw: bytes) -> str:
-    """Decode a name that ends with a zero; it may have any bytes."""
+    """Decode a NUL-terminated name; it may contain any bytes."""
     return raw.partition(b"\0")[0].decode(errors="replace")
 
 
 def number_in(attributes: Attributes, kind: int, otherwise: int = 0) -> int:
-    """Return the number of an attribute. Raises `OSError` if it is cut short."""
+    """Return an attribute's 32-bit value. Raises `OSError` if it is cut short."""
     return unpack("=I", attributes[kind])[0] if kind in attributes else otherwise
 
 
 def address_in(family: int, raw: bytes) -> str:
-    """Return an IP address as text. Raises `OSError` if it has another length."""
+    """Return an IP address as text. Raises `OSError` if its length is wrong."""
     if len(raw) != FAMILIES.get(family):
         raise cut_short()
     return socket.inet_ntop(family, raw)

@@ -1,4 +1,4 @@
-"""Makes network namespaces, and enters one for a moment.
+"""Creates network namespaces and enters them temporarily.
 
 Sockets that are opened inside stay there, and programs that are started inside run there.
 """
@@ -14,7 +14,7 @@ from trialboot.host.door import Host
 from trialboot.host.files import opened
 
 _CLONE_NEWNET: Final = 0x40000000
-_OWN: Final = "/proc/thread-self/ns/net"  # unshare(2) and setns(2) move one thread alone
+_OWN: Final = "/proc/thread-self/ns/net"  # unshare(2) and setns(2) move only one thread
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,16 +32,16 @@ def own_inode(host: Host) -> int:
 
 
 def namespace_of(host: Host, pid: int) -> Namespace:
-    """Return a process's namespace, which needs no rights, whoever's the process is.
+    """Return a process's namespace; this needs no privilege, whoever owns the process.
 
-    Raises `OSError`, most often because it has ended.
+    Raises `OSError`, most often because the process has exited.
     """
     return Namespace(pid, _inode(host, pid))
 
 
 def _inode(host: Host, process: int | str) -> int:
-    # To look at /proc/PID/ns takes the right to trace the process. This file is another one in
-    # each network namespace, and everybody may look at it.
+    # Reading /proc/PID/ns needs permission to trace the process. This file has a different inode
+    # in each network namespace, and is accessible to everybody.
     return host.path(f"/proc/{process}/net/dev").stat().st_ino
 
 
@@ -64,10 +64,10 @@ class NewNamespace:
             self._descriptor = os.open(_OWN, os.O_RDONLY | os.O_CLOEXEC)
             _enter(own)
         self.path = f"/proc/{os.getpid()}/fd/{self._descriptor}"
-        """By this name other programs find it."""
+        """The path by which other programs open the namespace."""
 
     def inside(self) -> AbstractContextManager[None]:
-        """Enter it for a moment."""
+        """Enter the namespace temporarily."""
         return _entered(self._descriptor)
 
 

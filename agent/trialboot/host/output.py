@@ -1,6 +1,6 @@
 """Writes to standard output and standard error: a terminal, a pipe, or the journal of a worker.
 
-Nothing else writes there, so that each line of text passes `core.plaintext`.
+Nothing else writes there, so that each line of text passes through `core.plaintext`.
 """
 
 import os
@@ -22,9 +22,9 @@ def complain(text: str) -> None:
 
 
 def write(stream: TextIO, text: str) -> None:
-    """Write text that is safe to show. Raises `HostError` if an answer is lost, as on a full disk.
+    """Write text that is safe to show. Raises `HostError` if output is lost, as on a full disk.
 
-    A reader that has seen enough, such as `head`, is no error.
+    A reader that closes the pipe early, such as `head`, is not an error.
     """
     try:
         stream.write(text)
@@ -38,7 +38,7 @@ def write(stream: TextIO, text: str) -> None:
 
 
 def _discard(stream: TextIO) -> None:
-    """Lead a stream nowhere: what is left in it would fail once more when the process ends."""
+    """Redirect a stream to /dev/null, or flushing its buffer would fail again at exit."""
     nowhere = os.open(os.devnull, os.O_WRONLY)
     os.dup2(nowhere, stream.fileno())
     os.close(nowhere)

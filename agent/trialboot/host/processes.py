@@ -11,7 +11,7 @@ from trialboot.host.door import Host
 from trialboot.host.files import opened
 
 _COMM: Final = 15
-"""Bytes of a name that the kernel keeps (TASK_COMM_LEN)."""
+"""The length to which the kernel truncates a process name, in bytes (TASK_COMM_LEN)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,7 +36,7 @@ def running(host: Host, names: Collection[str]) -> tuple[Running, ...]:
 
 
 def named(host: Host, names: Collection[str]) -> dict[int, str]:
-    """Return the processes with these names, by pid, zombies too. Raises `HostError`."""
+    """Return the processes with these names, by pid, including zombies. Raises `HostError`."""
     wanted = {short(name) for name in names}
     proc = host.path("/proc")
     try:
@@ -58,16 +58,16 @@ def matching(host: Host, is_wanted: Callable[[int], bool]) -> tuple[Running, ...
             booted = psutil.boot_time()
         except (psutil.Error, OSError) as error:
             raise HostError(f"/proc: {error}") from error
-        except (IndexError, RuntimeError) as error:  # no process at all, no start of the kernel
+        except (IndexError, RuntimeError) as error:  # no process at all, or no boot time
             raise HostError("/proc shows no processes") from error
-        now = booted + host.uptime()  # psutil adds the same start: a wrong clock has no effect
+        now = booted + host.uptime()  # psutil adds the same boot time: clock errors cancel
         ages = [(pid, _name(f"{proc}/{pid}/comm"), _age(pid, now)) for pid in pids]
     return tuple(Running(pid=p, name=n, age=age) for p, n, age in ages if age is not None)
 
 
 @contextmanager
 def _psutil_reads(proc: str) -> Iterator[None]:
-    """Point psutil to this folder, and back again: its setting is global."""
+    """Point psutil to this folder, and restore it afterwards: the setting is global."""
     import psutil  # noqa: PLC0415  see above
 
     before = psutil.PROCFS_PATH
@@ -79,7 +79,7 @@ def _psutil_reads(proc: str) -> Iterator[None]:
 
 
 def short(name: str) -> str:
-    """Return a name as the kernel cuts it."""
+    """Return a name as the kernel truncates it."""
     return name[:_COMM]
 
 
@@ -93,7 +93,7 @@ def _name(path: str) -> str:
 
 
 def _age(pid: int, now: float) -> float | None:
-    """Return how long a process has run; None if it has ended, also for a zombie."""
+    """Return how long a process has run; None if it has exited or is a zombie."""
     import psutil  # noqa: PLC0415  see above
 
     try:

@@ -1,4 +1,4 @@
-"""Runs programs, and returns what they wrote and how they ended."""
+"""Runs programs, and returns their output and exit status."""
 
 import errno
 import os
@@ -16,12 +16,12 @@ SEARCH_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/b
 
 
 def run_command(argv: Sequence[str], *, timeout: float = 120.0) -> str:
-    """Run a command to its end, and return its standard output.
+    """Run a command to completion, and return its standard output.
 
     `timeout` is in seconds. Raises `HostError` with the command, ready to be pasted, and the
     last line that it wrote to standard error.
     """
-    import subprocess  # noqa: PLC0415  0.3 MiB that the daemon, which runs nothing, does without
+    import subprocess  # noqa: PLC0415  saves 0.3 MiB in the daemon, which runs nothing
 
     environment = {"PATH": SEARCH_PATH, "LC_ALL": "C.UTF-8", "HOME": "/root"}
     try:
@@ -47,10 +47,10 @@ def run_command(argv: Sequence[str], *, timeout: float = 120.0) -> str:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Ran:
-    """How a program ended, and what it wrote."""
+    """The exit status and output of a program."""
 
     code: int | None
-    """Its exit code; minus the signal that ended it; None if its time was over."""
+    """The exit code; the negated number of a fatal signal; None after a timeout."""
     output: bytes
     """The last bytes that it wrote, to either stream."""
     seconds: float
@@ -59,11 +59,11 @@ class Ran:
 _PULSE: Final = 0.05
 """Seconds between two checks whether a program has ended."""
 _PIPE: Final = 1 << 16
-"""The bytes that a pipe holds."""
+"""The capacity of a pipe, in bytes."""
 _FULL_PIPES: Final = 16
-"""How many times that is read after its end: a child may still be writing."""
+"""The maximum number of reads after the program exits: a child may still be writing."""
 _DYING: Final = 2.0
-"""Seconds after SIGKILL: a process that is left then hangs in the kernel."""
+"""Seconds to wait after SIGKILL; a process that survives longer is stuck in the kernel."""
 
 
 def run_check(
@@ -71,9 +71,9 @@ def run_check(
 ) -> Ran:
     """Run a program for at most `seconds`, with `environment` added, and return how it ended.
 
-    It has ended when its process has, not when its output is closed: it may close that early, or
-    leave it open to a child. What is left of its process group is killed. Raises `HostError` if it
-    cannot be started.
+    The program has ended when its process exits, not when its output is closed: it may close the
+    pipe early, or a child may keep it open. The rest of its process group is killed. Raises
+    `HostError` if it cannot be started.
     """
     began = time.monotonic()
     process = _start(argv, environment)
@@ -106,14 +106,14 @@ def _start(argv: Sequence[str], environment: Mapping[str, str]) -> Any:
             bufsize=0,
         )
     except OSError as error:
-        # The kernel means the interpreter, and names the script.
-        is_script = error.errno == errno.ENOENT and os.path.exists(argv[0])  # noqa: PTH110  as the import of subprocess
+        # If the interpreter is missing, ENOENT names the script instead.
+        is_script = error.errno == errno.ENOENT and os.path.exists(argv[0])  # noqa: PTH110  saves importing pathlib
         why = "the interpreter in its first line is not there" if is_script else error.strerror
         raise HostError(f"cannot be started: {why}") from error
 
 
 def _has_ended(pid: int) -> bool:
-    """Return whether a process has ended. It stays a zombie, so its number is not used again."""
+    """Return whether a process has ended. It stays a zombie, so its pid is not reused."""
     return os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is not None
 
 
@@ -126,7 +126,7 @@ def _kill_group(process: Any) -> None:
 
 
 class _Output:
-    """The last bytes that came from a pipe."""
+    """The last bytes read from a pipe."""
 
     def __init__(self, pipe: int, most_bytes: int) -> None:
         self._pipe = pipe
@@ -135,7 +135,7 @@ class _Output:
         self.last = b""
 
     def wait(self, seconds: float) -> bool:
-        """Wait at most so many seconds for output, and read it; return whether any came."""
+        """Wait up to `seconds` for output and read it; return whether there was any."""
         if not self._open:
             time.sleep(seconds)
             return False

@@ -1,6 +1,6 @@
 """Finds the members of Linux's software RAID, and reads and writes their boot sectors.
 
-Metadata 1.2 is 4 KiB after the start of a member, and nothing of the array lies before it
+Metadata 1.2 is 4 KiB after the start of a member, and the array stores nothing before it
 (md(4), "SCALING AND GEOMETRY" of mdadm's manual; drivers/md/md.c, super_1_load).
 """
 
@@ -15,7 +15,7 @@ from trialboot.host.mounts import device_path
 from trialboot.host.sectors import read_sectors, write_sectors
 
 BOOT_SECTORS: Final = 4096
-"""Bytes before the metadata."""
+"""The number of bytes before the metadata."""
 _SECTOR: Final = 512
 
 
@@ -29,9 +29,9 @@ class ArrayMember:
     """`major:minor`."""
     array: str
     metadata: str
-    """`1.2`, `1.0`, `0.90`, or what else the array has."""
+    """`1.2`, `1.0`, `0.90`, or another version."""
     level: str
-    """`raid1`, or another one."""
+    """`raid1`, or another level."""
     is_in_sync: bool
     is_partition: bool
 
@@ -42,7 +42,7 @@ class ArrayMember:
 
 
 def members_below(host: Host, number: str) -> tuple[ArrayMember, ...]:
-    """Return the members of each array that a block device lies on, also through LVM."""
+    """Return the members of each array below a block device, also through LVM."""
     return tuple(_members(host.path(f"/sys/dev/block/{number}").resolve()))
 
 
@@ -52,10 +52,10 @@ def read_boot_sectors(host: Host, member: ArrayMember) -> bytes:
 
 
 def write_boot_sectors(host: Host, member: ArrayMember, content: bytes) -> None:
-    """Replace the bytes before the metadata, through to the disk. Raises `OSError`.
+    """Replace the bytes before the metadata, and sync them to disk. Raises `OSError`.
 
-    The first sector says what the others are: it is written first and emptied last, so that a
-    power cut leaves nothing without an owner.
+    The first sector identifies the others. It is written first and cleared last, so that a power
+    cut leaves no unidentified sectors.
     """
     if len(content) != BOOT_SECTORS:
         raise ValueError(f"{len(content)} bytes for {BOOT_SECTORS}")
@@ -76,7 +76,7 @@ def _members(device: Path) -> Iterator[ArrayMember]:
 
 def _members_of(array: Path) -> Iterator[ArrayMember]:
     for folder in sorted(array.glob("md/dev-*")):
-        # A member that leaves the array in this moment has no files any more.
+        # A member that is just leaving the array has no files.
         with suppress(OSError):
             yield ArrayMember(
                 name=folder.name.partition("-")[2],

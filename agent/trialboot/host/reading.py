@@ -1,4 +1,4 @@
-"""Reads files that others write: up to a limit, and without waiting."""
+"""Reads files that other programs write, with a size limit and without blocking."""
 
 import errno
 import os
@@ -10,10 +10,10 @@ from typing import Final
 from trialboot.host.files import Place, opened
 
 LONGEST: Final = 300
-"""Characters of a line that are kept as evidence."""
+"""The maximum length of a line that is kept as evidence, in characters."""
 _PAGE: Final = 4096
 _PIECE: Final = 1 << 18
-"""Bytes that are asked for at once: Python takes as much memory, whatever comes."""
+"""The size of one read, in bytes: Python allocates this much, however little is returned."""
 
 
 def read_attribute(path: Place) -> bytes:
@@ -32,7 +32,7 @@ def read_whole(path: Place, most: int) -> bytes:
 
 
 def read_tail(path: Place, most: int) -> bytes:
-    """Read the last `most` bytes of a file that is no link. Raises `OSError`.
+    """Read the last `most` bytes of a file; a link is not followed. Raises `OSError`.
 
     A first line that the limit may have cut is left out.
     """
@@ -51,7 +51,7 @@ def printable(text: str) -> str:
 
 @contextmanager
 def _plain_file(path: Place, flags: int = 0) -> Iterator[int]:
-    """Open a plain file; a pipe or a device could block for ever. Raises `OSError`."""
+    """Open a regular file; a pipe or a device could block for ever. Raises `OSError`."""
     with opened(path, os.O_NONBLOCK | os.O_NOCTTY | flags) as descriptor:
         if not stat.S_ISREG(os.fstat(descriptor).st_mode):
             raise OSError(errno.EINVAL, "it is no plain file", path)

@@ -1,6 +1,6 @@
-"""Puts records right that were lost or damaged, and remembers for people what has happened.
+"""Repairs lost or damaged records, and stores a note about it for the operator.
 
-Only the process that writes a record puts it right: two writers would undo each other's work.
+Only the process that writes a record repairs it, because two writers would undo each other's work.
 """
 
 from collections.abc import Iterator
@@ -17,7 +17,7 @@ from trialboot.host.door import Host
 from trialboot.host.files import errors_as, write_durably
 
 SHOWN: Final = 86400.0
-"""Seconds for which a loss that is repaired is told."""
+"""How long a repaired loss is reported, in seconds."""
 _LOSSES: Final = f"{places.RUN}/losses"
 _T = TypeVar("_T")
 
@@ -33,12 +33,12 @@ class Loss:
 
 
 def repair(host: Host, path: str, kind: type[_T], *, from_older: bool = False) -> str:
-    """Write a record anew if it is gone or cannot be read; return what has happened, or nothing.
+    """Restore a missing or unreadable record; return what happened, or an empty string.
 
-    It comes from its copy. Where both are gone, `from_older` also takes the newest file that was
-    set aside and can be read today: an older release sets aside what a newer one wrote. A record
-    that can be read always wins, whatever the times say: it was written after the other was set
-    aside, and the clock may have been wrong then. Raises `StoreError`.
+    The record is restored from its copy. If both are missing, `from_older` also allows the newest
+    readable file that was set aside: an older release sets aside records that a newer one wrote. A
+    readable record always wins, regardless of timestamps, because it was written after the other
+    file was set aside, and the clock may have been wrong then. Raises `StoreError`.
     """
     found = records.load_file(host.path(path), kind, path)
     if not (found is None or isinstance(found, Unknown)):
@@ -62,11 +62,11 @@ def repair(host: Host, path: str, kind: type[_T], *, from_older: bool = False) -
 
 
 def _renew_copy(host: Host, path: str) -> None:
-    """Make the copy of a whole record: an older release writes none."""
+    """Bring the copy of an intact record up to date: an older release writes no copies."""
     content = host.path(path).read_bytes()
     try:
         is_same = host.path(records.copy_of(path)).read_bytes() == content
-    except OSError:  # there is none, or its disk gives errors
+    except OSError:  # the copy is missing, or its disk has errors
         is_same = False
     if not is_same:
         records.write_copy(host, path, content)
@@ -82,18 +82,18 @@ def _readable(host: Host, path: str, kind: type[_T], *, from_older: bool) -> Ite
             yield file
 
 
-# --- what is told of it -------------------------------------------------------------------------
+# --- reporting losses ---------------------------------------------------------------------------
 
 
 def tell(host: Host, path: str, text: str, *, is_repaired: bool = False) -> None:
-    """Store for the daemon what has happened to a record. It never raises: nothing hangs on it."""
+    """Store a note about a record for the daemon. Never raises: nothing depends on the note."""
     with suppress(HostError, StoreError):
         loss = Loss(text=text, uptime=host.uptime(), is_repaired=is_repaired)
         records.save(host, _loss_of(path), loss, mode=0o644)
 
 
 def forget(host: Host, path: str) -> None:
-    """Delete the note that a record is lost: there is one again."""
+    """Delete the note that a record is lost, once the record exists again."""
     found = records.load(host, _loss_of(path), Loss)
     if isinstance(found, Loss) and not found.is_repaired:
         with suppress(StoreError):
@@ -101,7 +101,7 @@ def forget(host: Host, path: str) -> None:
 
 
 def losses(host: Host) -> tuple[str, ...]:
-    """Return what is to be told of records now; of one that is repaired, for a day."""
+    """Return the record losses to report; a repaired one is reported for a day."""
     notes = sorted(host.path(_LOSSES).glob("*"))
     found = (records.load_file(note, Loss, note.name) for note in notes)
     now = host.uptime()

@@ -1,7 +1,7 @@
-"""Reads and writes records: JSON files with a format number, replaced whole.
+"""Reads and writes records: JSON files with a format number, replaced atomically.
 
 A record whose loss would change a verdict, a reboot, a cordon or what is armed has a copy with the
-same content. It is read where the record itself is gone or damaged.
+same content. The copy is read if the record itself is missing or damaged.
 """
 
 import json
@@ -46,18 +46,18 @@ def save(
 
 
 def as_record(value: object, *, is_large: bool = False) -> bytes:
-    """Return the content of a record's file: for people with a line for each value.
+    """Return the content of a record's file, with one value per line for readability.
 
-    A large one has a single line: lines would take ten times as long.
+    A large record is written on one line, because indenting it would take ten times as long.
     """
     record, indent = {"format": FORMAT, "value": value}, None if is_large else 1
     text = json.dumps(record, default=shallow, ensure_ascii=False, indent=indent)
-    # Bytes of a name that are not UTF-8 become escapes of JSON, which `load` turns back.
+    # Bytes of a name that are not UTF-8 become JSON escapes, which `load` reverses.
     return f"{text}\n".encode("utf-8", "backslashreplace")
 
 
 def load(host: Host, path: str, kind: type[_T]) -> _T | Unknown | None:
-    """Return a record, if need be from its copy; None if there is none, else why it is unknown."""
+    """Return a record, from its copy if needed; None if missing, Unknown if unreadable."""
     found = load_file(host.path(path), kind, path)
     if path not in COPIED or not (found is None or isinstance(found, Unknown)):
         return found
@@ -68,7 +68,7 @@ def load(host: Host, path: str, kind: type[_T]) -> _T | Unknown | None:
 
 
 def load_file(file: Path, kind: type[_T], name: str) -> _T | Unknown | None:
-    """Return the record in this file alone; `name` is what a reason calls it."""
+    """Return the record in one file, ignoring copies; `name` is used in error messages."""
     try:
         text = file.read_text(encoding="utf-8")
     except FileNotFoundError:
@@ -91,7 +91,7 @@ def copy_of(path: str) -> str:
 
 
 def write_copy(host: Host, path: str, content: bytes) -> None:
-    """Replace the copy of a record. Where that fails there is none: an old one would mislead."""
+    """Replace the copy of a record. On failure delete the copy: a stale one would mislead."""
     copy = host.path(copy_of(path))
     try:
         copy.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -110,7 +110,7 @@ def remove(host: Host, path: str) -> None:
 def set_aside(host: Host, path: str) -> str:
     """Rename a file that cannot be read, so that nothing is lost; return its new path.
 
-    Where the record itself is gone, this is its copy.
+    If the record itself is missing, its copy is renamed instead.
     """
     stamp = host.now().strftime("%Y%m%dT%H%M%SZ")
     target = host.path(path)
@@ -123,6 +123,6 @@ def set_aside(host: Host, path: str) -> str:
 
 
 def set_aside_files(host: Host, path: str) -> list[Path]:
-    """Return what was set aside of a record, the newest first."""
+    """Return the files of a record that were set aside, newest first."""
     target = host.path(path)
     return sorted(target.parent.glob(f"{target.name}.unreadable-*"), reverse=True)

@@ -7,7 +7,7 @@ from trialboot.host.door import Host
 from trialboot.host.files import opened
 
 _PAGE: Final = 4096
-"""Bytes: the kernel drops whole pages only."""
+"""The page size in bytes: the kernel drops only whole pages from its cache."""
 
 
 def read_sectors(host: Host, device: str, offset: int, size: int) -> bytes:
@@ -17,10 +17,10 @@ def read_sectors(host: Host, device: str, offset: int, size: int) -> bytes:
 
 
 def read_written_sectors(host: Host, disk: str, offset: int, size: int) -> bytes:
-    """Return bytes of a disk that somebody may have written through a partition of it.
+    """Return bytes of a disk that may have been written through one of its partitions.
 
-    The kernel keeps what was read of a disk and of its partition apart, so what it has kept of the
-    disk is dropped first. Raises `OSError`.
+    The kernel caches a disk and its partitions separately, so the disk's cache is dropped first.
+    Raises `OSError`.
     """
     with opened(host.path(disk)) as descriptor:
         _forget(descriptor, offset, size)
@@ -28,15 +28,15 @@ def read_written_sectors(host: Host, disk: str, offset: int, size: int) -> bytes
 
 
 def write_sectors(host: Host, device: str, offset: int, content: bytes) -> None:
-    """Replace bytes of a device, through to the disk. Raises `OSError`."""
+    """Replace bytes of a device, and sync them to disk. Raises `OSError`."""
     with opened(host.path(device), os.O_WRONLY) as descriptor:
         os.pwrite(descriptor, content, offset)
         os.fsync(descriptor)
-        _forget(descriptor, offset, len(content))  # what is read back comes from the disk
+        _forget(descriptor, offset, len(content))  # a later read comes from the disk
 
 
 def _forget(descriptor: int, offset: int, size: int) -> None:
-    """Drop what the kernel has kept of these bytes in memory."""
+    """Drop these bytes from the page cache."""
     start = offset // _PAGE * _PAGE
     end = -(-(offset + size) // _PAGE) * _PAGE
     os.posix_fadvise(descriptor, start, end - start, os.POSIX_FADV_DONTNEED)

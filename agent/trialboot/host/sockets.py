@@ -1,4 +1,4 @@
-"""Opens the sockets by which readers ask others, and tells a refusal from their silence."""
+"""Opens sockets for readers, and distinguishes a local refusal from a silent peer."""
 
 import os
 import socket
@@ -6,16 +6,16 @@ import socket
 from trialboot.core.errors import HostError
 
 _IPV6: str = "/proc/net/if_inet6"
-"""Not there on a kernel without IPv6: then nobody is reached by that, whoever asks."""
+"""Missing on a kernel without IPv6, where no process can reach anything over IPv6."""
 
 
 def open_socket(
     family: socket.AddressFamily, kind: int = socket.SOCK_DGRAM, protocol: int = 0
 ) -> socket.socket:
-    """Open a socket that does not wait. Raises `HostError` if this process may have none.
+    """Open a non-blocking socket. Raises `HostError` if this process may not open it.
 
     The sandbox of a service refuses each family that `RestrictAddressFamilies=` does not name.
-    That says nothing about whoever was to answer, so a reader must not call it silence.
+    That says nothing about the peer, so a reader must not report it as no answer.
     """
     try:
         return socket.socket(family, kind | socket.SOCK_NONBLOCK, protocol)

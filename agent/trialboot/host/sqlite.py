@@ -1,4 +1,4 @@
-"""Reads SQLite databases of package managers, without their locks and without a trace."""
+"""Reads SQLite databases of package managers, without taking their locks or leaving files."""
 
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import closing
@@ -9,7 +9,7 @@ from trialboot.core.facts import Unknown
 
 _T = TypeVar("_T")
 _STEPS: Final = 5_000_000
-"""Instructions that SQLite may execute: a row takes about 15."""
+"""The maximum number of SQLite instructions per query; a row takes about 15."""
 _PATIENCE: Final = 0.5
 """Seconds to wait for a lock; readers and one writer do not lock each other out."""
 
@@ -17,12 +17,12 @@ _PATIENCE: Final = 0.5
 def read_rows(
     path: Path, query: str, parse: Callable[[Iterable[Any]], _T], values: Sequence[int] = ()
 ) -> _T | Unknown:
-    """Return what `parse` makes of the rows that a query finds."""
+    """Return the result of `parse` on the rows of a query."""
     import sqlite3  # noqa: PLC0415  4 ms and 1 MiB: only hosts with rpm or dnf pay
 
     try:
         settled = _settled(path)
-        # With «immutable» (https://www.sqlite.org/uri.html) SQLite takes no lock, makes no «-shm»
+        # With «immutable» (https://www.sqlite.org/uri.html) SQLite takes no lock, creates no -shm
         # file and works on a read-only file system. It ignores the log, which must be empty.
         mode = "mode=ro" if settled is None else "mode=ro&immutable=1"
         address = f"{path.absolute().as_uri()}?{mode}"
@@ -37,9 +37,9 @@ def read_rows(
 
 
 def _settled(path: Path) -> tuple[int, int] | None:
-    """Return change time and size of a database whose write-ahead log is empty; None for others.
+    """Return a database's mtime and size if its write-ahead log is empty, otherwise None.
 
-    rpm empties the log when it ends, but a transaction may be running, or was killed.
+    rpm empties the log when it exits, but a transaction may be running or may have been killed.
     """
     log = path.with_name(f"{path.name}-wal")
     if log.exists() and log.stat().st_size:

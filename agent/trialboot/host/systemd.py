@@ -1,4 +1,4 @@
-"""Asks systemd for the properties of its units, and has it run one, on the system bus."""
+"""Reads the properties of systemd units and runs units, over the system bus."""
 
 from typing import Any, Final
 
@@ -12,11 +12,11 @@ _FAILURES: Final = {
     "timeout": "it ran into its time limit: this host is too slow for it, or busy",
     "oom-kill": "the kernel ended it: it needed more memory than there was",
 }
-"""The results of a service that say more than «failed» (org.freedesktop.systemd1(5))."""
+"""The results of a service that are more specific than «failed» (org.freedesktop.systemd1(5))."""
 _PAUSE: Final = 0.2
-"""Seconds between two looks at a unit."""
+"""Seconds between two polls of a unit."""
 _PATIENCE: Final = 20.0
-"""Seconds for which services of ours wait for those that they come after."""
+"""Seconds that our services wait for the units that they are ordered after."""
 
 
 def unit_property(host: Host, unit: str, interface: str, name: str) -> Any:
@@ -33,9 +33,10 @@ def is_systemd_here(host: Host) -> bool:
 
 
 def start_ours(host: Host, verb: str, *units: str) -> None:
-    """Have services of ours started, or restarted by another verb. Raises `HostError`.
+    """Run `systemctl VERB` on our services, to start or restart them. Raises `HostError`.
 
-    They come after k3s and the kubelet, whose start may never end: then they start all the same.
+    They are ordered after k3s and the kubelet, which may never finish starting. If the command
+    fails or times out, they are started without their dependencies.
     """
     try:
         host.run(("systemctl", verb, *units), timeout=_PATIENCE)
@@ -46,8 +47,8 @@ def start_ours(host: Host, verb: str, *units: str) -> None:
 def run_unit(host: Host, unit: str, limit: float) -> str:
     """Start a oneshot service, wait for its end, and return its `Result`, such as `success`.
 
-    If it runs already, this waits for that run. Raises `HostError` if systemd refuses, or if the
-    service does not end within `limit` seconds; it is then stopped.
+    If it is already running, this waits for that run. Raises `HostError` if systemd refuses, or if
+    the service does not end within `limit` seconds; it is then stopped.
     """
     host.call(*MANAGER, "StartUnit", unit, "replace")
     until = host.monotonic() + limit
@@ -61,7 +62,7 @@ def run_unit(host: Host, unit: str, limit: float) -> str:
 
 
 def why_it_failed(host: Host, unit: str) -> str:
-    """Return why systemd counts a service as failed, for people; empty if it does not tell."""
+    """Return a readable reason why a service failed; empty if systemd gives no specific one."""
     try:
         return _FAILURES.get(str(unit_property(host, unit, "Service", "Result")), "")
     except HostError:

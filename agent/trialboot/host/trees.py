@@ -1,4 +1,4 @@
-"""Copies, links and removes files and trees, and keeps what is known of their content.
+"""Copies, links and removes files and trees, and keeps the cache of their hashes valid.
 
 A hard link changes the file's ctime, which is part of its key in a cache of hashes. So the
 functions that link and unlink also update the cache.
@@ -14,12 +14,12 @@ from trialboot.host.files import opened
 from trialboot.host.hashes import Cache, key_of, pieces_of
 
 _KINDS: Final = ("", "module:", "index:", "initrd:")
-"""Prefixes of a file's keys in a cache: its hash, a module's data, an index that is complete, an
+"""Prefixes of a file's keys in a cache: its hash, a module's data, a complete index, an
 initrd's damage."""
 
 
 def copy_part(path: Path, part: tuple[int, int], target: Path) -> None:
-    """Write a part of a file, by its offset and size, into another file. Raises `OSError`."""
+    """Copy a part of a file, given as offset and size, to another file. Raises `OSError`."""
     with target.open("wb") as file:
         for piece in pieces_of(path, *part):
             file.write(piece)
@@ -102,7 +102,7 @@ def _linked(source: str, target: str, before: os.stat_result, cache: Cache) -> b
 
 
 def _renew(cache: Cache, before: os.stat_result, after: os.stat_result) -> None:
-    """Update the cache for a file whose ctime we have changed, if all else is the same."""
+    """Update the cache for a file whose ctime we have changed, if nothing else has changed."""
     for kind in _KINDS:
         known = cache.pop(f"{kind}{key_of(before)}", None)
         if known is not None and _bytes_of(before) == _bytes_of(after):

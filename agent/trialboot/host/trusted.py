@@ -1,6 +1,6 @@
-"""Finds out whether others than root could change what root is going to read or run.
+"""Checks whether a user other than root could change a file that root will read or run.
 
-Of a program also whether it can start.
+For a program, also checks whether it can start.
 """
 
 import errno
@@ -14,17 +14,17 @@ from trialboot.core.formats.scripthead import against_start
 from trialboot.host.door import Host
 
 _MOST_LINKS: Final = 40
-"""As in the kernel."""
+"""The kernel's own limit on links in a path."""
 _HEAD: Final = 256
-"""Bytes: the kernel reads no more of a script's first line."""
+"""How much of a script's first line the kernel reads, in bytes."""
 
 
 def find_unsafe(root: Path, file: Path, groups: Collection[int] = ()) -> Path | None:
-    """Return what others than root could change on the way to a file: it, a folder or a link.
+    """Return the first folder, link or file in a path that a non-root user could change.
 
-    None if they can change nothing. `root` is the folder where the way begins, and members of
-    `groups` are trusted like root. Without root, this process runs as another user, and trusts
-    that one, too. Raises `OSError` if the file cannot be reached.
+    None if there is none. The check starts at the folder `root`, and members of `groups` are
+    trusted like root. If this process does not run as root, its own user is trusted too. Raises
+    `OSError` if the file cannot be reached.
     """
     trusted = {0, os.getegid(), *groups}
     return next((part for part in _way(root, file) if _is_unsafe(part.lstat(), trusted)), None)
