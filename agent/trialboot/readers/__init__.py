@@ -1,1 +1,1 @@
-"""What is looked at: one subject a file, reading apart from parsing. Readers decide nothing."""
+"""Readers: one subject per file, with reading separate from parsing. They decide nothing."""

@@ -1,8 +1,8 @@
-"""Finds work on this host that no reset may cut off: packages, file system checks, relabelling.
+"""Finds work that a reset must not interrupt: packages, file system checks, relabelling.
 
-The hooks of package managers tell of their runs, but not in an offline update, and not every
-manager has one. Only what writes counts: a download that waits for a broken network must not hold
-up the way back from it.
+The hooks of package managers report their runs, but not in an offline update, and not every
+manager has one. Only work that writes counts: a download that waits for a broken network must not
+delay the rollback.
 """
 
 from collections.abc import Mapping
@@ -24,13 +24,13 @@ _PROGRAMS: Final[Mapping[str, str]] = {
     **dict.fromkeys(_CHECKS, "a file system check"),
     **dict.fromkeys(("fixfiles", "setfiles", "restorecon"), "an SELinux relabelling"),
 }
-"""The kernel's name of a process, and what it is doing."""
+"""Maps a process name to a description of its work."""
 _RPM_LOCKS: Final = ("/var/lib/rpm/.rpm.lock", "/usr/lib/sysimage/rpm/.rpm.lock")
-"""librpm holds one while it installs, in whatever program."""
+"""librpm holds one of these locks while it installs, whichever program uses it."""
 
 
 def read_work(host: Host) -> str | Unknown:
-    """Return what must not be cut off now: `a file system check (e2fsck)`; empty if nothing."""
+    """Return the work in progress, such as `a file system check (e2fsck)`; empty if none."""
     if any(is_file_locked(host.path(lock)) for lock in _RPM_LOCKS):
         return f"{_PACKAGES} (rpm)"
     try:
@@ -45,7 +45,7 @@ def read_work(host: Host) -> str | Unknown:
 def _is_at_work(host: Host, pid: int) -> bool:
     """Return whether a process runs on the host itself: containers install packages, too.
 
-    One in a pid namespace of its own has a second pid (NSpid in proc_pid_status(5)).
+    A process in its own pid namespace has a second pid (NSpid in proc_pid_status(5)).
     """
     try:
         lines = host.read_text(f"/proc/{pid}/status").splitlines()

@@ -22,23 +22,23 @@ from trialboot.loaders.menu_instead import read_disk_image
 _SHIM: Final = "605dab50-e046-4300-abb6-3dd810dd8b23"
 """Vendor of shim's variables (SHIM_LOCK_GUID)."""
 _WITH_ALL: Final = 1 << 20
-"""Bytes: so large is no GRUB but one that brings all its modules with it."""
+"""Only a GRUB with all its modules built in reaches this size, in bytes."""
 _FOLDERS: Final = ("/boot/grub", "/boot/grub2")
 _LARGEST_IMAGE: Final = 4 << 20
-"""Bytes of an image; with all its modules GRUB has about three MiB."""
+"""The maximum size of an image, in bytes; with all its modules GRUB has about three MiB."""
 _FIRST: Final = "normal.mod"
-"""The module that GRUB loads first; with it comes the menu."""
+"""The module that GRUB loads first; it provides the menu."""
 _NOT_STARTED: Final = frozenset({errno.ENOENT, errno.ENXIO, errno.ENOMEDIUM, errno.EIO})
-"""A disk that was taken out or has failed: the firmware does not start it either."""
+"""Errors of a removed or failed disk, which the firmware cannot boot from either."""
 _LARGEST: Final = 16 << 10
-"""Bytes of a section with text, and of the table of names."""
+"""The maximum size of a text section or of the string table, in bytes."""
 
 
 def read_esp_programs(host: Host, cache: Cache) -> BootPrograms | Unknown:
-    """Return shim and GRUB as the firmware has started them, and whether it verifies them.
+    """Return the shim and GRUB that the firmware started, and whether it verifies them.
 
-    There are none where no ESP is mounted, because nobody writes to it then; nor where something
-    other than GRUB was started.
+    No programs are returned if no ESP is mounted, because nothing writes to it then, or if
+    something other than GRUB was started.
     """
     try:
         is_verified = _is_verified(host)
@@ -58,7 +58,7 @@ def read_esp_programs(host: Host, cache: Cache) -> BootPrograms | Unknown:
 
 
 def read_is_signed(host: Host, path: str) -> bool | Unknown:
-    """Return whether a kernel or another program has a signature, whoever made it."""
+    """Return whether a kernel or another program has a signature, by any signer."""
     try:
         with host.path(path).open("rb") as file:
             headers = pe.parse_headers(file.read(pe.HEAD))
@@ -68,13 +68,13 @@ def read_is_signed(host: Host, path: str) -> bool | Unknown:
 
 
 def _is_verified(host: Host) -> bool:
-    """Return whether Secure Boot is on, and its owner has not told shim to verify nothing."""
+    """Return whether Secure Boot is on, and the owner has not disabled verification in shim."""
     by_firmware = efivariables.read(host, "SecureBoot") == b"\1"
     return by_firmware and efivariables.read(host, "MokSBStateRT", _SHIM) != b"\1"
 
 
 def _started_files(host: Host) -> tuple[str, ...]:
-    """Return what the firmware has started, and the GRUB that it led to; often they are one."""
+    """Return the file that the firmware started and the GRUB it led to; often the same file."""
     image = read_image(host)
     if isinstance(image, Unknown):
         return ()
@@ -82,7 +82,7 @@ def _started_files(host: Host) -> tuple[str, ...]:
     entries = [started] if started else read_order(host)
     options = (entry.option for entry in entries if esp_of(entry.option, esps))
     first = next((option.file for option in options), "") or f"/{host.architecture.removable}"
-    # vfat knows no case: an entry may spell the same file in another way.
+    # vfat is case-insensitive: an entry may spell the same file differently.
     paths = {path.lower(): f"{image.esp.place}{path}" for path in (first, image.path)}
     return tuple(path for path in paths.values() if host.path(path).is_file())
 
@@ -99,7 +99,7 @@ def _read_program(host: Host, place: str, cache: Cache, *, is_verified: bool) ->
         sections = pe.long_names(headers.sections, _read_part(file, texts))
         about = _read_part(file, sections.get(".sbat")).decode("utf-8", "replace")
         level = _read_part(file, sections.get(".sbatlevel"))
-    # The owner may have ordered another level for the next start (mokutil --set-sbat-policy).
+    # The owner may have requested another level for the next boot (mokutil --set-sbat-policy).
     is_ordered = efivariables.read(host, "SbatPolicy", _SHIM) is not None
     loads_modules = not headers.is_signed and size < _WITH_ALL
 
@@ -117,7 +117,7 @@ def _read_program(host: Host, place: str, cache: Cache, *, is_verified: bool) ->
 
 
 def _damage(headers: pe.PeHeaders | None, size: int, *, is_verified: bool) -> str:
-    """Return why the firmware starts no such file; empty if nothing tells."""
+    """Return why the firmware would not start this file; empty if no damage is found."""
     if headers is None:
         return "no program" if size else "empty"
     signed_end = headers.signatures.offset + headers.signatures.size if is_verified else 0
@@ -134,8 +134,8 @@ def _read_part(file: BinaryIO, part: pe.Part | None) -> bytes:
 def read_boot_sectors(host: Host, cache: Cache) -> BootPrograms | Unknown:
     """Return the GRUB of each disk below /boot, and its modules.
 
-    A disk that starts with something else has none. Other disks are not read: a pod's volume may
-    hold a whole machine, with a GRUB of its own.
+    A disk that boots something other than GRUB is left out. Other disks are not read: a pod's
+    volume may hold a whole machine, with a GRUB of its own.
     """
     mount = mount_of(host, "/boot/grub")
     if isinstance(mount, Unknown):
@@ -169,7 +169,7 @@ def _read_modules(
 ) -> GrubModules | None:
     """Return the modules of a platform, such as `i386-pc`; None if there are none.
 
-    `image` is the file that grub-install makes together with them. Raises `OSError`.
+    `image` is the file that grub-install creates together with them. Raises `OSError`.
     """
     folders = (f"{folder}/{platform}" for folder in _FOLDERS)
     folder = next((each for each in folders if host.path(f"{each}/{_FIRST}").is_file()), "")
@@ -189,7 +189,7 @@ def _read_modules(
 
 
 def _build_of(content: str, cache: Cache, build: Callable[[], str]) -> str:
-    """Return the build of GRUB in an image with this hash; to unpack it again takes time."""
+    """Return the GRUB build of the image with this hash; cached, because unpacking is slow."""
     key = f"grub:{content}"
     if key not in cache:
         cache[key] = build()

@@ -1,4 +1,4 @@
-"""Reads whether this host's clock is synchronised, with whatever program does that here."""
+"""Reads whether this host's clock is synchronised, by any time service."""
 
 from typing import Final
 
@@ -11,7 +11,7 @@ _SECONDS: Final = 5.0
 
 
 def read_synchronised(host: Host) -> bool | Unknown:
-    """Return what systemd says: it reads the kernel's own estimate of the error."""
+    """Return systemd's NTPSynchronized, which is based on the kernel's error estimate."""
     place = (_TIMEDATE, "/org/freedesktop/timedate1", "org.freedesktop.DBus.Properties", "Get")
     try:
         return bool(host.call(*place, _TIMEDATE, "NTPSynchronized", timeout=_SECONDS))

@@ -12,7 +12,7 @@ _FOLDER: Final = "/var/lib/dkms"
 
 
 def read_dkms(host: Host) -> tuple[Dkms, ...] | Unknown:
-    """Read what DKMS has built, sorted; nothing without DKMS.
+    """Read what DKMS has built, sorted; empty without DKMS.
 
     A build is the folder `NAME/VERSION/RELEASE/ARCHITECTURE/module/` (dkms(8)); a source that was
     only added, or whose build failed, has none.

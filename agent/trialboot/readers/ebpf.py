@@ -1,7 +1,7 @@
 """Reads which eBPF programs are attached where.
 
 It queries each place where programs can be attached, then reads the programs' names. Ids never
-leave this file: a reboot renumbers them. Layouts: linux/{bpf,rtnetlink,pkt_cls,if_link}.h.
+leave this file, because a reboot renumbers them. Layouts: linux/{bpf,rtnetlink,pkt_cls,if_link}.h.
 """
 
 import errno
@@ -56,14 +56,14 @@ class DumpedLink(NamedTuple):
 
 
 class _Place(NamedTuple):
-    """A place to query, and the attach types that it takes, by number."""
+    """A place to query, and the attach types that it accepts, by number."""
 
     name: str
     hook: str
     via: str
     kinds: dict[int, str]
     refusals: tuple[int, ...] = ()
-    """Errors that mean that this one place takes no such program."""
+    """Errors that mean that this one place accepts no such program."""
 
 
 _ROOT_CGROUP: Final = _Place("cgroup:root", "cgroup", "cgroup", _CGROUP)
@@ -71,7 +71,7 @@ _OWN_NETNS: Final = _Place("netns:self", "netns", "netns", _NETNS)
 # The pod's end of a netkit pair can only be queried through the host's end (EACCES); a single
 # device has no pair (EOPNOTSUPP). netkit_dev_fetch() in drivers/net/netkit.c.
 _NO_PRIMARY: Final = (errno.EACCES, errno.EOPNOTSUPP)
-# A map that has one kind of verdict takes no other. sock_map_prog_lookup() in net/core/sock_map.c.
+# A map with one kind of verdict accepts no other. sock_map_prog_lookup() in net/core/sock_map.c.
 _NO_SUCH_VERDICT: Final = (errno.EBUSY, errno.EOPNOTSUPP)
 
 
@@ -88,7 +88,7 @@ class _Attached(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class _Kernel:
-    """The ways to call the kernel, and the attach types that it does not know."""
+    """The functions that call the kernel, and the attach types that it does not know."""
 
     syscall: bpf.Syscall
     exchange: netlink.Netlink
@@ -113,7 +113,7 @@ def read_attachments(
         root = cgroup or parse_cgroup_root(host.read_text("/proc/self/mountinfo"))
         attached = (
             *_on_links(kernel),
-            # Nothing can be attached to a tree that is mounted nowhere.
+            # Nothing can be attached to a tree that is not mounted.
             *(_query_file(kernel, host.path(root), _ROOT_CGROUP) if root else ()),
             *_query_file(kernel, host.path("/proc/self/ns/net"), _OWN_NETNS),
             *_in_netfilter(kernel),

@@ -60,7 +60,7 @@ def _largest(programs: Iterable[bytes]) -> tuple[ProgramSize, ...]:
 
 
 def pin_class(path: str) -> str:
-    """Replace by `*` what a reboot renumbers: pods' interfaces, numbers, hashes."""
+    """Replace the parts that a reboot renumbers by `*`: pods' interfaces, numbers, hashes."""
     return _WORD.sub(lambda word: pod_class(word[0]) or _NUMBER.sub("*", word[0]), path)
 
 
@@ -78,7 +78,7 @@ def _link_type(info: bytes) -> str:
 
 
 def _read_pins(folder: Path) -> tuple[str, ...]:
-    """Return the classes of the pins, of at most `MOST_PINS` entries of the bpffs."""
+    """Return the classes of the pins among at most `MOST_PINS` entries of the bpffs."""
     entries = list(islice(_entries(folder), MOST_PINS + 1))
     paths = (os.path.relpath(path, folder) for path, is_folder in entries if not is_folder)
     names = (os.fsencode(path).decode(errors="replace") for path in paths)

@@ -9,7 +9,7 @@ from trialboot.host.door import Host
 def read_boot_next(host: Host) -> str | Unknown:
     """Return what the firmware will start next time only: `Boot0003 «Windows Boot Manager»`.
 
-    Empty without EFI or BootNext, and where BootNext names the entry that was started this time,
+    Empty without EFI or BootNext, and if BootNext names the entry that was started this time,
     or our own entry, which is the loader's one-shot.
     """
     try:

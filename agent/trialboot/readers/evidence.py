@@ -1,6 +1,7 @@
-"""Reads what people should know of the next boot beside its changes; no decision depends on it.
+"""Reads hints about the next boot that are shown with its changes; no decision depends on them.
 
-That is which packages ask for a reboot, and which files give a new kernel the known-good's words.
+The hints are the packages that ask for a reboot, and the files that would give a new kernel the
+known-good's own kernel parameters.
 
 Hooks of update-notifier and unattended-upgrades write `/run/reboot-required`. It may be missing
 after a change (linux-firmware does not write it) and does not say which kernel will boot; dnf has
@@ -19,7 +20,7 @@ _LARGEST: Final = 64 << 10
 
 
 def read_evidence(host: Host) -> tuple[str, ...]:
-    """Return a sentence for each file that asks for a reboot or has words of the known-good."""
+    """Return a sentence per file that asks for a reboot or has the known-good's parameters."""
     return (*_flags(host), *find_copies(host))
 
 

@@ -17,7 +17,7 @@ from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, key_of
 
 _MICROCODE: Final = "kernel/x86/microcode/"
-"""The folder that the kernel searches for it (Documentation/arch/x86/microcode.rst)."""
+"""The folder that the kernel searches for microcode (Documentation/arch/x86/microcode.rst)."""
 _BYTES_LIMIT: Final = 64 * 1024 * 1024
 _MEMBER_LIMIT: Final = 100_000
 _CUT: Final = "cut short"
@@ -35,7 +35,8 @@ _REASONS: Final = 3
 def read_microcode(host: Host, path: str) -> tuple[tuple[str, str], ...] | Unknown:
     """Return name and SHA-256 of each microcode file in the uncompressed archives at the start.
 
-    Several archives may follow one another. Reading ends at the first bytes that are no archive.
+    Several archives may follow one another. Reading ends at the first bytes that are not an
+    archive.
     """
     try:
         with host.path(path).open("rb") as file:
@@ -47,9 +48,9 @@ def read_microcode(host: Host, path: str) -> tuple[tuple[str, str], ...] | Unkno
 
 
 def read_damage(host: Host, path: str, cache: Cache) -> str | Unknown:
-    """Return whether an initrd is `empty` or `cut short`, as a full /boot leaves it; or nothing.
+    """Return `empty` or `cut short` for an initrd as a full /boot leaves it; otherwise "".
 
-    The answer for an unchanged file is taken from the cache: an old format has to be unpacked.
+    The result is cached, because checking a gzip initrd means unpacking it.
     """
     try:
         with host.path(path).open("rb") as file:
@@ -76,7 +77,7 @@ def _damage(descriptor: int, size: int) -> str:
 
 
 def read_stale(host: Host, path: str, release: str) -> tuple[str, ...] | Unknown:
-    """Return, for people, which sources of an initrd changed after it was made.
+    """Describe the sources of an initrd that changed after it was built.
 
     Neither the change times of firmware files nor the initrd's ctime count: hard links change
     them.
@@ -112,12 +113,12 @@ class _Archives:
     descriptor: int
     bytes_left: int = _BYTES_LIMIT
     end: int = 0
-    """The offset behind them, where the compressed archive begins."""
+    """The offset after them, where the compressed archive begins."""
     has_trailer: bool = False
-    """The last of them is whole: each tool that makes initrds ends an archive with a trailer."""
+    """Whether the last archive is complete: every initrd tool ends an archive with a trailer."""
 
     def microcode(self) -> dict[str, str]:
-        """Hash each microcode file; of two with the same name the first, which the kernel uses."""
+        """Hash each microcode file; of duplicate names use the first, as the kernel does."""
         hashes: dict[str, str] = {}
         for member in self._members():
             name = name_of(self._read(member.name_at, member.name_size))

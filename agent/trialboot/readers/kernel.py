@@ -13,17 +13,17 @@ from trialboot.core.regex import regex
 from trialboot.host.door import Host
 
 _LONGEST_TEXT: Final = 16 << 10
-"""Characters; COMMAND_LINE_SIZE is 2,048 on x86 and 4,096 at most elsewhere."""
+"""The limit in characters; COMMAND_LINE_SIZE is 2,048 on x86 and 4,096 at most elsewhere."""
 _NOTES_AT_MOST: Final = 64 << 10
-"""Bytes; the kernel's own notes have some hundred."""
+"""The limit in bytes; the kernel's own notes are a few hundred bytes."""
 
 _KEXEC: Final = 0xD
 """The loader type that kexec-tools and kexec_file_load(2) set (Documentation/arch/x86/boot.rst,
 type_of_loader; arch/x86/kernel/kexec-bzimage64.c)."""
 _BY_KEXEC: Final = b"linux,booted-from-kexec"
-"""What kexec_file_load(2) adds to the device tree elsewhere (Linux, drivers/of/kexec.c)."""
+"""What kexec_file_load(2) adds to the device tree outside x86 (Linux, drivers/of/kexec.c)."""
 _TREE_AT_MOST: Final = 2 << 20
-"""Bytes; the kernel of arm64 maps no larger one (MAX_FDT_SIZE)."""
+"""The maximum size of a device tree that the arm64 kernel maps, in bytes (MAX_FDT_SIZE)."""
 _LOADER: Final = regex(rb"(\d{1,9})\s*")
 """Only x86 has this file. The lowest four bits are the loader's version, the others its type
 (Documentation/admin-guide/sysctl/kernel.rst)."""

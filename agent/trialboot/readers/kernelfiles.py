@@ -1,4 +1,4 @@
-"""Reads what the files of a kernel tell: its version banner, and build options that CNIs need."""
+"""Reads a kernel's files: its version banner, and the build options that CNIs need."""
 
 import mmap
 from collections.abc import Callable, Mapping
@@ -16,9 +16,9 @@ from trialboot.host.kmod import unpack_gzip, unpack_xz, unpack_zstd
 from trialboot.host.reading import read_whole
 
 _MOST: Final = 256 << 20
-"""Bytes of an unpacked kernel; Ubuntu's for arm64 has 70 MiB."""
+"""The maximum size of an unpacked kernel, in bytes; Ubuntu's for arm64 has 70 MiB."""
 _LARGEST: Final = 4 << 20
-"""Bytes of a configuration; a distribution's has about 300 KB."""
+"""The maximum size of a configuration, in bytes; a distribution's has about 300 KB."""
 _UNPACKERS: Final[Mapping[str, Callable[[bytes], memoryview]]] = {
     "gzip": partial(unpack_gzip, most=_MOST),
     "xzkern": partial(unpack_xz, most=_MOST),
@@ -29,7 +29,7 @@ _UNPACKERS: Final[Mapping[str, Callable[[bytes], memoryview]]] = {
 def read_banner(image: Path, offset: int, content: str, cache: Cache) -> str | Unknown:
     """Return the version banner of the kernel at this offset of a file.
 
-    `content` is the hash of the kernel. What had to be searched for is stored in the cache by it.
+    `content` is the hash of the kernel. A banner that needs a search is cached by this hash.
     """
     try:
         with image.open("rb") as file:
@@ -72,9 +72,9 @@ def _search(file: BinaryIO, offset: int, packed: kernelimage.Packed | None) -> s
 def read_options(host: Host, release: str) -> tuple[tuple[str, str], ...] | Unknown:
     """Read the options that `core.nextboot.kernelconfig` names: (name, value), sorted.
 
-    An option that the configuration does not name is left out. The kernel package brings the file:
-    in /boot on Debian, Ubuntu and Fedora, and also beside the modules on Fedora and where dracut's
-    layout is used.
+    An option that the configuration does not name is left out. The kernel package installs the
+    file: in /boot on Debian, Ubuntu and Fedora, and also next to the modules on Fedora and where
+    dracut's layout is used.
     """
     if not release or "/" in release or "\0" in release:
         return Unknown(f"{release!r} is no release of a kernel")

@@ -1,7 +1,7 @@
-"""Reads which eBPF programs are loaded, with their whole names where these are known.
+"""Reads which eBPF programs are loaded, with their full names where these are known.
 
-The kernel cuts a name to 15 characters. The whole one is in the types that a loader may have given
-it (Documentation/bpf/btf.rst): Cilium does so from 1.14 on.
+The kernel truncates a name to 15 characters. The full name is in the program's BTF, if its loader
+supplied one (Documentation/bpf/btf.rst), as Cilium does from 1.14 on.
 """
 
 import struct

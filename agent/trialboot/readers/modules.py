@@ -1,7 +1,7 @@
 """Reads kernel modules: those that are loaded, and those that a kernel's tree has for this host.
 
 Of an uncompressed module file only a few pieces are read, with pread(2); a compressed one is
-unpacked as a whole. The results are cached. `modinfo` would be one process for each module.
+unpacked as a whole. The results are cached. `modinfo` would need one process for each module.
 """
 
 import errno
@@ -31,7 +31,7 @@ from trialboot.host.reading import read_attribute, read_whole
 
 _T = TypeVar("_T")
 _FACTS: Final[Any] = tuple[str, str, str, bool, tuple[str, ...], tuple[str, ...], tuple[str, ...]]
-"""What the cache has of a file: see `_read_cached`."""
+"""The type of a file's cache entry: see `_read_cached`."""
 
 _UNPACK: Final[Mapping[str, Callable[[bytes], memoryview]]] = {
     ".xz": unpack_xz,
@@ -42,15 +42,15 @@ _MODINFO: Final = ".modinfo"
 _NOTES: Final = ".note.gnu.build-id"
 _PROTOCOL: Final = "net-pf-"
 _DEVICES: Final = "/sys/devices"
-_DEEPEST: Final = 32  # folders below /sys/devices; a disk behind several switches lies at 16
+_DEEPEST: Final = 32  # folders below /sys/devices; a disk behind several switches is at 16
 _NO_DEVICE_BELOW: Final = frozenset(
     (
         *("power", "queues", "statistics", "msi_irqs", "cache", "cpuidle", "cpufreq", "topology"),
         *("mq", "wakeup"),
     )
 )
-"""Groups of attributes, and counters of wake-ups: more than half of all folders. Those of network
-interfaces are not here: disks that are reached by FCoE lie below them."""
+"""Attribute groups and wake-up counters: more than half of all folders. The folders of network
+interfaces are not listed, because FCoE disks appear below them."""
 _NO_DEVICE_IN: Final = frozenset({"system/memory", "system/node"})  # thousands on large machines
 _WENT_AWAY: Final = (errno.ENOENT, errno.ENODEV, errno.ENXIO, errno.ENOTDIR)
 _NOT_THERE: Final = Unknown(os.strerror(errno.ENOENT))
@@ -90,9 +90,9 @@ def read_module_tree(
     """Read the modules of one kernel: the names of all, and the files of those in `names`.
 
     `aliases` are looked up: the modaliases of this host's devices (`read_modaliases`) and others.
-    `folder` has the tree if it is not in /lib/modules. Unknown if depmod has not run for this
-    kernel. What depmod lists is not there if its file is gone since; that is looked up for those
-    in `names`.
+    `folder` is the tree's path if it is not in /lib/modules. Unknown if depmod has not run for
+    this kernel. A module that depmod lists counts as missing if its file has been deleted; only
+    the modules in `names` are checked for this.
     """
     folder = folder or f"/lib/modules/{release}"
     try:
@@ -247,7 +247,7 @@ def _read_loaded(
 
 
 def _attribute(path: str) -> bytes:
-    """Read one attribute of a module; empty if it has none, as most have no version."""
+    """Read one attribute of a module; empty if it has none, as most modules have no version."""
     try:
         return read_attribute(path)
     except OSError:
@@ -272,7 +272,7 @@ def _read_known(folder: str, cache: Cache, name: str, path: str) -> ModuleFile |
 def _read_cached(place: str, cache: Cache, name: str, path: str) -> ModuleFile | Unknown:
     """Read a module file, but only once while it does not change.
 
-    The cache may be that of hashes, too: the keys of modules begin with another word.
+    The cache may be shared with file hashes, because module keys have their own prefix.
     """
     known = cache.get(f"module:{key_of(os.stat(place))}", "")  # noqa: PTH116  no Path: hundreds of files
     if cached := _from_cache(known, name, path):
@@ -304,7 +304,7 @@ def _read_file(descriptor: int, status: os.stat_result, ending: str) -> ModuleFi
 
 @functools.lru_cache(maxsize=1024)  # a kept file is the installed one, in another tree
 def _from_cache(text: str, name: str, path: str) -> ModuleFile | None:
-    """Parse a value of the cache; None if it makes no sense: then the file is read again."""
+    """Parse a value of the cache; None if it is invalid, so that the file is read again."""
     try:
         facts = parse(_FACTS, json.loads(text))
     except (ValueError, RecursionError):

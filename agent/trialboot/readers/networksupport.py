@@ -1,4 +1,4 @@
-"""Reads what the running kernel has for the pod network: its settings, and loaded modules."""
+"""Reads the running kernel's settings and loaded modules that the pod network uses."""
 
 import os
 from collections.abc import Iterator, Sequence

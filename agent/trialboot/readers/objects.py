@@ -1,6 +1,6 @@
 """Reads the compiled programs of this node's CNI: on the host, or inside its agent's image.
 
-The file system of an agent is foreign input: each folder is opened relative to its parent, no
+The file system of an agent is untrusted input: each folder is opened relative to its parent, no
 symbolic link is followed, and size and number of files are limited.
 """
 
@@ -37,7 +37,7 @@ class CompiledObject:
     name: str
     content: bytes
     shipped: bool
-    """It is from an agent's image, not compiled on this node."""
+    """Whether it comes from an agent's image instead of being compiled on this node."""
 
 
 def read_objects(host: Host) -> tuple[tuple[CompiledObject, ...], tuple[str, ...]]:
@@ -68,7 +68,7 @@ def read_objects(host: Host) -> tuple[tuple[CompiledObject, ...], tuple[str, ...
 
 
 def _open_files(host: Host, left_out: list[str]) -> Iterator[tuple[str, int]]:
-    """Open what may be an object: `/PATH` of the host, or `AGENT:/PATH` in an agent's image."""
+    """Open possible object files: `/PATH` of the host, or `AGENT:/PATH` in an agent's image."""
     for profile in PROFILES:
         for pattern in profile.host_objects:
             parts = pattern.strip("/").split("/")
@@ -85,8 +85,8 @@ def _open_files(host: Host, left_out: list[str]) -> Iterator[tuple[str, int]]:
 def _agent_root(host: Host, names: tuple[str, ...]) -> Path | None:
     """Return the root folder of the first process with such a name and CAP_SYS_ADMIN.
 
-    Any pod may use the name of an agent. One with CAP_SYS_ADMIN could load programs itself, so it
-    gains nothing from us.
+    Any pod may use the name of an agent. A process with CAP_SYS_ADMIN could load programs itself,
+    so it gains nothing from us.
     """
     for process in sorted(host.path("/proc").glob("[0-9]*")):
         with suppress(OSError):

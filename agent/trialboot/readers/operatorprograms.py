@@ -23,12 +23,12 @@ class OperatorProgram:
     name: str
     path: Path
     refusal: str = ""
-    """Why it must not be run; empty where it may."""
+    """Why it must not be run; empty if it may be."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CheckProgram(OperatorProgram):
-    """A check, whose name has its folder, and `?` for what cannot be printed."""
+    """A check, whose name includes its folder and has `?` for unprintable characters."""
 
     level: CheckLevel
 
@@ -48,7 +48,7 @@ def read_checks(host: Host) -> tuple[CheckProgram, ...]:
 
 
 def read_notifiers(host: Host) -> tuple[OperatorProgram, ...]:
-    """List the executable files: others are their configuration. Raises `HostError`."""
+    """List the executable files; other files are their configuration. Raises `HostError`."""
     return tuple(
         OperatorProgram(name=path.name, path=path, refusal=why_not_run(host, path))
         for path in _files(host, NOTIFIERS, _is_executable)
@@ -58,7 +58,7 @@ def read_notifiers(host: Host) -> tuple[OperatorProgram, ...]:
 def _files(
     host: Host, folder: str, is_wanted: Callable[[Path], bool] = lambda _: True
 ) -> list[Path]:
-    """Return what is in a folder by name, without `.hidden` files. Raises `HostError`."""
+    """Return a folder's entries sorted by name, without `.hidden` files. Raises `HostError`."""
     try:
         paths = [path for path in host.path(folder).iterdir() if not path.name.startswith(".")]
         return sorted(filter(is_wanted, paths), key=lambda path: os.fsencode(path.name))

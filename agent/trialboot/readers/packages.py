@@ -20,12 +20,12 @@ STATUS: Final = f"{FOLDER}/status"
 UPDATES: Final = f"{FOLDER}/updates"
 HISTORY: Final = "/var/log/apt/history.log"
 _STATUS_AT_MOST: Final = 12 << 20
-"""Bytes: 3,000 packages take 3 MiB."""
+"""The maximum size of the status file, in bytes; 3,000 packages take 3 MiB."""
 _PACKAGES_AT_MOST: Final = 50_000
 _TAIL: Final = 16 << 10
-"""Bytes at the end of apt's history: usually enough for the last record."""
+"""Bytes to read from the end of apt's history: usually enough for the last record."""
 _LONG_TAIL: Final = 1 << 20
-"""Bytes for a record that names thousands of packages."""
+"""Bytes to read for a record that names thousands of packages."""
 
 _WHOLE: Final = frozenset({b"installed", b"config-files", b"not-installed"})
 _UNPACKED: Final = frozenset(
@@ -68,8 +68,8 @@ def _read_status(host: Host) -> bytes | Unknown:
 def parse_status(raw: bytes) -> tuple[tuple[Package, ...], tuple[HalfDone, ...]]:
     """Return the packages whose files are there, and those in an unfinished state; both sorted.
 
-    A package that is only unpacked, or waits for a trigger, has the files of its version. Those of
-    one that is half-installed belong to no version.
+    A package that is only unpacked, or waits for a trigger, has the files of its version. The
+    files of a half-installed package belong to no version.
     """
     unpacked: list[tuple[str, str, str]] = []
     half_done: list[tuple[str, str, str]] = []
@@ -147,7 +147,7 @@ def parse_history(tail: bytes) -> HistoryRecord | Unknown | None:
 
 
 def _utc(local: str) -> Timestamp:
-    """Turn apt's local time into RFC 3339 in UTC; empty if it is no time."""
+    """Turn apt's local time into RFC 3339 in UTC; empty if it is invalid."""
     try:
         seconds = time.mktime(time.strptime(local.strip(), "%Y-%m-%d %H:%M:%S"))
         return timestamp_of(datetime.fromtimestamp(seconds, timezone.utc))

@@ -1,6 +1,6 @@
 """Reads the pods of this node, and how each is connected, without entering any of them.
 
-/proc/PID/net shows the network that a process is in to everybody (proc_pid_net(5)).
+/proc/PID/net shows a process's network namespace to every user (proc_pid_net(5)).
 Only this module imports pyroute2, which lists the links of the host.
 """
 
@@ -35,9 +35,9 @@ also match the pods of a nested node.
 """
 
 _MOST_NAMESPACES: Final = 512
-_MOST_PROCESSES: Final = 16  # of a namespace whose names are read
+_MOST_PROCESSES: Final = 16  # per namespace, whose names are read
 _HOLDER: Final = "pause"
-_TRIES: Final = 5  # of the list of links: the kernel may change it while it is read
+_TRIES: Final = 5  # attempts to list the links: the kernel may change them meanwhile
 _GET_NSID: Final = 90  # RTM_GETNSID, linux/net_namespace.h
 _NSID, _OF_PID = 1, 2  # NETNSA_NSID, NETNSA_PID
 _REJECT: Final = 0x200  # RTF_REJECT
@@ -59,11 +59,11 @@ class Pod:
     gateway: str
     """Gateway of its default route; empty if the route has none."""
     namespace: Namespace
-    """With a process of a container, if there is any."""
+    """The namespace, with the pid of a container's process if there is one."""
     addresses: tuple[str, ...] = ()
-    """The first address of IPv4 and of IPv6 that this link gives it."""
+    """The pod's first IPv4 and first IPv6 address on this link."""
     programs: tuple[str, ...] = ()
-    """Names of its processes, but for that which only holds the pod."""
+    """Names of its processes, except `pause`, which only holds the pod's namespaces."""
 
 
 def read_pods(host: Host) -> tuple[Pod, ...] | Unknown:
@@ -92,7 +92,7 @@ def parse_host_ends(links: Iterable[Message]) -> HostEnds:
 def parse_gateway(routes: str, routes6: str) -> str:
     """Return the gateway of the first default route that has one; empty if none has.
 
-    The texts are those of /proc/net/route and /proc/net/ipv6_route.
+    The arguments are the contents of /proc/net/route and /proc/net/ipv6_route.
     """
     for _, network, hop in _routes(routes):
         if int(hop) and not network.prefixlen:
@@ -107,8 +107,8 @@ def parse_gateway(routes: str, routes6: str) -> str:
 def parse_address(local: str, routes: str, links: str, index: int) -> str:
     """Return the first IPv4 address that a link gives its namespace; empty if it gives none.
 
-    /proc/net/fib_trie names no links: what is in the network of another one is left out. The other
-    texts are those of /proc/net/route and /proc/net/igmp.
+    /proc/net/fib_trie names no links, so addresses in the network of another link are left out.
+    The other texts are the contents of /proc/net/route and /proc/net/igmp.
     """
     name = dict(_NAMED.findall(links)).get(str(index))
     others = [
@@ -141,7 +141,7 @@ def parse_service(environment: bytes) -> Way | None:
 
 
 def _routes(table: str) -> Iterator[tuple[str, IPv4Network, IPv4Address]]:
-    """Yield link, network and gateway of each route of IPv4 that leads somewhere."""
+    """Yield link, network and gateway of each IPv4 route that is not a reject route."""
     for row in table.splitlines()[1:]:
         link, destination, gateway, flags, _, _, _, mask = row.split()[:8]
         if not int(flags, 16) & _REJECT:
@@ -153,7 +153,7 @@ def _routes(table: str) -> Iterator[tuple[str, IPv4Network, IPv4Address]]:
 def _links(tries: int = _TRIES) -> Sequence[Message]:
     """Return the links of the host. Raises `OSError`."""
     with warnings.catch_warnings():
-        # That of Ubuntu 22.04 uses what Python has deprecated.
+        # The pyroute2 of Ubuntu 22.04 uses deprecated Python features.
         warnings.simplefilter("ignore", DeprecationWarning)
         from pyroute2 import IPRoute, NetlinkError  # noqa: PLC0415  25 MB and 400 ms
 
@@ -167,7 +167,7 @@ def _links(tries: int = _TRIES) -> Sequence[Message]:
 
 
 def _read_namespaces(host: Host) -> dict[int, list[Namespace]]:
-    """Return the processes of each network namespace but ours, by the namespace's inode."""
+    """Return the processes of each network namespace except ours, by the namespace's inode."""
     namespaces: dict[int, list[Namespace]] = {}
     for pid in sorted(int(e.name) for e in host.path("/proc").iterdir() if e.name.isdecimal()):
         with suppress(FileNotFoundError, ProcessLookupError):  # the process has ended

@@ -28,11 +28,11 @@ _BTF: Final = "/sys/kernel/btf/vmlinux"
 _ADD_RULE: Final = ("ip6tables", "-w", "5", "-t", "mangle", "-A", "OUTPUT")
 _MARK: Final = ("-j", "MARK", "--set-xmark", "0x4000/0x4000")
 _OTHER: Final = ("-m", "conntrack", "--ctstate", "NEW", "-j", "ACCEPT")
-"""A rule that needs what MARK needs of the kernel: the table, and nft_compat with nf_tables."""
+"""A rule with the same prerequisites as MARK: the table, and nft_compat with nf_tables."""
 _NO_MARK: Final = ("Extension MARK ", 'unknown option "--set-xmark"')
-"""What ip6tables says without MARK: versions before 1.8.8 only have the second sentence."""
+"""The errors of ip6tables without MARK; versions before 1.8.8 print only the second."""
 _OWN_LOCK: Final = MappingProxyType({"XTABLES_LOCKFILE": f"{RUN}/xtables.lock"})
-"""In a namespace of its own ip6tables waits for no other one, nor writes where it may not."""
+"""A private lock file, so that ip6tables neither waits for others nor writes where it may not."""
 _RULE_SECONDS: Final = 6.0
 _MARK_SECONDS: Final = 2 * _RULE_SECONDS + 1
 _MARK_MEMORY: Final = 1 << 30
@@ -73,7 +73,7 @@ def read_probes(host: Host, syscall: Syscall = bpf) -> tuple[Probe, ...]:
     return (
         *(Probe(name=name, result=_run(probe)) for name, probe in probes),
         Probe(name="BTF of the kernel", result=Accepted() if host.exists(_BTF) else no_btf),
-        # Ubuntu's kernels 5.15.0-127 and 6.8.0-56 had lost it: no Service was reached by IPv6
+        # Ubuntu's kernels 5.15.0-127 and 6.8.0-56 lacked it: no Service was reachable over IPv6
         Probe(name="MARK of ip6tables", result=_ip6tables_mark(host)),
     )
 
@@ -126,10 +126,10 @@ def _ip6tables_mark(host: Host) -> Accepted | RefusedProgram | Unknown:
 
 
 def _refusal_of_mark(host: Host) -> str:
-    """Return the line that says that the kernel lacks MARK; empty if the kernel has it.
+    """Return the error line if the kernel lacks MARK; empty if the kernel has it.
 
-    ip6tables says the same where the kernel lacks nf_tables, nft_compat or ip6_tables. So it is a
-    refusal only if another rule is taken. Raises `HostError` if that is not so.
+    ip6tables prints the same error if the kernel lacks nf_tables, nft_compat or ip6_tables, so it
+    counts as a refusal only if another rule is accepted. Raises `HostError` otherwise.
     """
     answer = _add_rule(host, _MARK)
     if not answer:
@@ -144,7 +144,7 @@ def _refusal_of_mark(host: Host) -> str:
 
 
 def _add_rule(host: Host, rule: tuple[str, ...]) -> list[str]:
-    """Add a rule; return what ip6tables says if it fails. Raises `HostError`."""
+    """Add a rule; return the output of ip6tables if it fails. Raises `HostError`."""
     ran = host.run_check(
         (*_ADD_RULE, *rule),
         seconds=_RULE_SECONDS,

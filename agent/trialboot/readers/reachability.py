@@ -1,6 +1,6 @@
 """Tests whether addresses answer to TCP, ping and ARP, all at the same time.
 
-Packets leave from the network namespace of the thread: `netns.inside` enters that of a pod.
+Packets leave from the network namespace of the thread: `netns.inside` enters a pod's namespace.
 RFC 792 and 4443 (echo), 826 (ARP).
 """
 
@@ -46,13 +46,13 @@ class _Attempt:
     way: Way
     socket: socket.socket
     writes: bool
-    """The socket becomes writable when the answer is there, not readable."""
+    """Whether the answer makes the socket writable instead of readable."""
     answer: Callable[[], str | None]
-    """Reads the answer: empty if the address was reached, else why not; None: not meant for us."""
+    """Reads the answer: empty if the address was reached, or why not; None if it is not ours."""
 
 
 def reach(host: Host, ways: Sequence[Way], door: Door, seconds: float) -> dict[Way, str]:
-    """Try all addresses for so many seconds. Each result is empty if reached, else why not.
+    """Try all addresses for up to `seconds`. Each result is empty if reached, or says why not.
 
     Raises `HostError` if this process may not send such packets at all.
     """
@@ -129,7 +129,7 @@ def _echo(way: Way, address: str, index: int, sockets: ExitStack) -> _Attempt:
 
 def _echoed(sock: socket.socket, family: int, reply: int, token: bytes) -> str | None:
     packet = _received(sock)
-    if family == socket.AF_INET and packet:  # a raw socket of IPv4 returns its header too
+    if family == socket.AF_INET and packet:  # a raw IPv4 socket also returns the IP header
         packet = packet[(packet[0] & 0xF) * 4 :]
     return "" if packet[:1] == bytes([reply]) and packet[8:] == token else None
 

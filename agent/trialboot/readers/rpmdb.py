@@ -1,6 +1,6 @@
-"""Reads what rpm has installed, and dnf not finished, without running them or taking locks.
+"""Reads rpm's packages and dnf's unfinished transactions, without running them or locking.
 
-rpm's database is SQLite, its default since 4.16; the table is that of its lib/backend/sqlite.c.
+rpm's database is SQLite, its default since 4.16; the table is defined in its lib/backend/sqlite.c.
 """
 
 from collections.abc import Iterable
@@ -18,14 +18,14 @@ _OTHER_FORMATS: Final = ("Packages", "Packages.db")
 """Berkeley DB (RHEL 8 and older) and ndb (SUSE)."""
 
 _LARGEST: Final = 16 * 1024 * 1024
-"""Bytes of one header; that of a package with 20,000 files has about 3 MiB."""
+"""The maximum size of a header, in bytes; a package with 20,000 files needs about 3 MiB."""
 _MOST: Final = 50_000
 
 _HEADERS: Final = """
     SELECT CASE WHEN length(blob) <= ? THEN blob END FROM Packages LIMIT ?
 """
 _LONGEST: Final = 200
-"""Characters of a command line that are shown."""
+"""The maximum length of a command line that is shown, in characters."""
 _HISTORIES: Final = (
     # libdnf/transaction/sql/create.sql; state 0 is TransactionState::UNKNOWN.
     (

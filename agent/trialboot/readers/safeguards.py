@@ -1,6 +1,6 @@
 """Reads what a trial relies on: GRUB's settings, lockups, disk space, units, kexec, Secure Boot.
 
-Each is read by itself: one that cannot be read is Unknown, and the others are still read.
+Each is read separately: one that cannot be read is Unknown, and the others are still read.
 """
 
 import os
@@ -31,7 +31,7 @@ _UNIT_FOLDERS: Final = (_UNITS, "/run/systemd/system", "/usr/lib/systemd/system"
 _GATE: Final = "boot-complete.target.requires/trialboot-boot-check.service"
 _LOCKUPS: Final = ("softlockup_panic", "hung_task_panic")
 _SECTION: Final = regex(r"^### (BEGIN|END) (\S+) ###$", re.MULTILINE)
-"""Marks of grub-mkconfig around the output of each script."""
+"""The markers that grub-mkconfig writes around the output of each script."""
 _ENTRY: Final = regex(r"^[ \t]*(?:menuentry|submenu)\b", re.MULTILINE)
 _WAITS: Final = regex(r"^[ \t]*set timeout=-1$", re.MULTILINE)
 _PASSWORD: Final = regex(r"^[ \t]*set superusers=[\"']?[^\"'\s]", re.MULTILINE)
@@ -106,7 +106,7 @@ def read_room(host: Host, path: str, needed: int = 0) -> Room | Unknown:
 
 
 def read_rescue(host: Host) -> tuple[str, ...]:
-    """Return the missing ones of the links that start our units in emergency and rescue mode."""
+    """Return the missing links among those that start our units in emergency and rescue mode."""
     return tuple(link for link in _RESCUE if not _is_linked(host, link))
 
 
@@ -137,8 +137,8 @@ def read_kept_by_apt(host: Host, folder: str, file: str) -> str | Unknown | None
 def read_kexec(host: Host) -> tuple[str, ...]:
     """Return the reasons why a reboot may skip the boot loader.
 
-    The init script of kexec-tools starts a staged kernel instead of a reboot. Debian has masked it
-    since; without the script systemd only does so if it is asked to.
+    The init script of kexec-tools starts a staged kernel instead of a reboot. Debian has since
+    masked it; without the script systemd only does so if it is asked to.
     """
     is_staged = _text(host, "/sys/kernel/kexec_loaded") == "1"
     units = (host.path(f"{folder}/kexec.service") for folder in _UNIT_FOLDERS)

@@ -1,6 +1,6 @@
-"""Reads what this host's tools save of its network: links, policy rules and rule sets.
+"""Reads this host's network state as its tools save it: links, policy rules and rule sets.
 
-A tool is only asked where the kernel already has its part: to ask would load it.
+A tool is run only if its kernel module is already present, because running it would load it.
 """
 
 from collections.abc import Callable, Mapping
@@ -14,13 +14,13 @@ from trialboot.host.door import Host
 from trialboot.host.installed import find_program
 
 _SECONDS: Final = 600.0
-"""nft takes 17 s of a processor for 10,000 Services, and a rehearsal gets what others leave."""
+"""nft takes 17 s of CPU time for 10,000 Services, and a rehearsal gets only spare CPU time."""
 _MODULES: Final = "/proc/modules"
 _RELEASE: Final = "/proc/sys/kernel/osrelease"
 
 
 def read_saved(host: Host) -> Saved:
-    """Return what each tool says that is installed and has something to say."""
+    """Return the output of each tool that is installed and whose kernel support is present."""
     found = {
         subject: _ask(host, command)
         for subject, (command, is_there) in _TOOLS.items()
@@ -39,7 +39,7 @@ def _ask(host: Host, command: tuple[str, ...]) -> str | Unknown:
 
 
 def _ask_nft(host: Host, saved: Saved) -> str | Unknown:
-    """Return the tables that iptables did not save: those have most of the rules."""
+    """Return the tables that iptables did not save; the saved ones have most of the rules."""
     listed = _ask(host, ("nft", "list", "tables"))
     if isinstance(listed, Unknown):
         return listed
@@ -74,7 +74,7 @@ def _has_tables(path: str, host: Host) -> bool:
 
 
 _NFT_TABLE: Final = ("nft", "--stateless", "--terse", "list", "table")
-"""Without counters, and without what is in the sets."""
+"""Without counters, and without the contents of sets."""
 _nf_tables = partial(_has_module, "nf_tables")
 _TOOLS: Final[Mapping[str, tuple[tuple[str, ...], Callable[[Host], bool]]]] = {
     LINKS: (("ip", "-json", "-details", "link"), lambda _: True),

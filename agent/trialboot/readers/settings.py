@@ -1,8 +1,8 @@
-"""Reads the settings that files will make at the next boot: sysctl, modprobe, modules and others.
+"""Reads the settings that files will apply at the next boot: sysctl, modprobe, modules and others.
 
 sysctl.d(5), modprobe.d(5) and modules-load.d(5) share one rule: of files with the same name only
-that in the first folder counts, and files are read in the order of their names. A link to
-/dev/null, or anything else that is no regular file, only hides the files of the same name.
+the one in the first folder counts, and files are read in the order of their names. A link to
+/dev/null, or anything else that is not a regular file, only hides the files of the same name.
 """
 
 import re
@@ -23,7 +23,7 @@ from trialboot.host.trees import paths_of
 
 _FOLDERS: Final = ("/etc", "/run", "/usr/local/lib", "/usr/lib", "/lib")
 _LARGEST: Final = 1 << 20
-"""Bytes of one file of settings."""
+"""The maximum size of a settings file, in bytes."""
 
 _WHOLE: Final = (
     *("/etc/fstab", "/etc/crypttab", "/etc/default/grub", "/etc/network/interfaces"),
@@ -65,9 +65,9 @@ def read_settings(host: Host) -> tuple[Setting, ...] | Unknown:
 
 
 def read_manager_source(host: Host, key: str) -> str:
-    """Return the drop-in from which systemd takes a setting of its own; empty for none.
+    """Return the drop-in that sets one of systemd's own settings; empty if none does.
 
-    The last one by name counts, whatever its folder is (systemd-system.conf(5)). Raises
+    The last file by name wins, whatever its folder (systemd-system.conf(5)). Raises
     `HostError`.
     """
     sets = re.compile(rf"^[ \t]*{re.escape(key)}[ \t]*=", re.MULTILINE)
@@ -93,8 +93,8 @@ def parse_sysctl(text: str) -> tuple[tuple[str, str], ...]:
 def parse_modprobe(text: str) -> tuple[tuple[str, str, str], ...]:
     """Return command, module and value of each line of modprobe.d(5) about one module.
 
-    That is what prevents it from loading (`blacklist`, `install`) or sets its `options`. A line
-    with a backslash at its end continues on the next one. An `install` that runs anything but
+    These lines prevent the module from loading (`blacklist`, `install`) or set its `options`. A
+    line with a backslash at its end continues on the next one. An `install` that runs anything but
     `true` or `false` is left out.
     """
     rules = []
@@ -133,7 +133,7 @@ def _modprobe(host: Host) -> Iterable[Setting]:
                 value = f"{before} {words}".strip()
             elif command == "install":
                 value = f"install {words}"
-            elif before.startswith("install "):  # what is never installed needs no blacklist
+            elif before.startswith("install "):  # `install` already blocks the module
                 continue
             else:
                 value = "blacklist"
@@ -165,7 +165,7 @@ def _drop_ins(host: Host, folder: str) -> tuple[str, ...]:
 
 
 def _text(host: Host, path: str) -> str:
-    """Read a file of settings; empty if it is no regular file. Raises `OSError`."""
+    """Read a file of settings; empty if it is not a regular file. Raises `OSError`."""
     place = host.path(path)
     if _kind(place) != stat.S_IFREG:
         return ""

@@ -1,7 +1,7 @@
 """Reads the notes of the package managers' hooks, and whether a package manager still runs.
 
-The format is that of packaging/dpkg/package-hook: `key=value` lines, of which the last is `end`; a
-file without it is incomplete.
+The format is defined by packaging/dpkg/package-hook: `key=value` lines, of which the last is
+`end`; a file without it is incomplete.
 """
 
 import os
@@ -22,9 +22,9 @@ from trialboot.host.filelocks import is_file_locked
 
 FOLDER: Final = "/var/lib/trialboot/spool"
 _READ_AT_MOST: Final = 65536
-"""Bytes of a note: some 600 steps of a plan. The rest is skipped, up to the last line."""
+"""Bytes read of a note: about 600 steps of a plan. The rest is skipped, up to the last line."""
 _DRAFT_AT_MOST: Final = 60.0
-"""Seconds that a hook may take to write its note: it takes milliseconds."""
+"""Seconds that a hook may take to write its note; it normally takes milliseconds."""
 _LAST_LINE: Final = b"\nend\n"
 _SECONDS: Final = regex(r"\d{1,12}(?:\.\d{1,9})?", re.ASCII)
 _NUMBER: Final = regex(r"\d{1,10}", re.ASCII)
@@ -114,13 +114,13 @@ def _number(word: str) -> int:
 _STARTED: Final = 19
 """Index of `starttime`, field 22 of /proc/PID/stat (proc(5)), after the name in brackets."""
 _SLACK: Final = 1.0
-"""Seconds: the clock of start times is coarse."""
+"""The tolerance in seconds, because process start times are coarse."""
 
 
 def read_alive(host: Host, processes: Iterable[tuple[int, float]]) -> frozenset[int]:
     """Return which processes still run, each given by pid and an uptime at which it ran.
 
-    A process that started later only reuses the pid. Where the start cannot be read, the process
+    A process that started later only reuses the pid. If the start time cannot be read, the process
     counts as running.
     """
     return frozenset(
@@ -152,5 +152,5 @@ _LOCKS: Final = (
 
 
 def is_locked(host: Host) -> bool:
-    """Return whether a process has locked a package database; true if that cannot be read."""
+    """Return whether a process has locked a package database; true if the check fails."""
     return any(is_file_locked(host.path(lock)) for lock in _LOCKS)

@@ -1,6 +1,6 @@
 """Reads what systemd is doing without D-Bus, which does not run in emergency mode.
 
-systemctl asks the first process through a private socket in /run.
+systemctl talks to PID 1 through a private socket in /run.
 """
 
 import os
@@ -13,14 +13,14 @@ from trialboot.host.door import Host
 _SHOW: Final = ("systemctl", "show", "--value")
 _UPDATE: Final = "system-update.target"
 _UPDATE_LINKS: Final = ("/system-update", "/etc/system-update")
-"""They make a boot an offline update (systemd.offline-updates(7))."""
+"""Links that make a boot an offline update (systemd.offline-updates(7))."""
 _RELABEL: Final = "/.autorelabel"
-"""The next boot gives each file its SELinux label anew, and reboots.
+"""If this file exists, the next boot relabels all files for SELinux and reboots.
 
-Where SELinux is off, Fedora and RHEL make this file at each start, and no boot heeds it.
+If SELinux is off, Fedora and RHEL create this file at each boot, and it is ignored.
 """
 _SELINUX: Final = "/sys/fs/selinux/enforce"
-"""It is there while SELinux is on."""
+"""This file exists while SELinux is on."""
 _QUESTIONS: Final = "/run/systemd/ask-password"
 """Has one file `ask.*` for each password that systemd waits for (systemd's «Password Agents»)."""
 
@@ -38,7 +38,7 @@ def is_waiting(host: Host, unit: str) -> bool | Unknown:
 
 
 def is_rebooting(host: Host) -> bool | Unknown:
-    """Return whether a reboot is under way: neither a power-off nor somebody's kexec is one."""
+    """Return whether a reboot is under way: a power-off or somebody's kexec does not count."""
     try:
         jobs = host.run(["systemctl", "list-jobs", "--no-legend", "reboot.target"], timeout=10)
     except HostError as error:
@@ -47,9 +47,9 @@ def is_rebooting(host: Host) -> bool | Unknown:
 
 
 def has_come_up(host: Host) -> bool | Unknown:
-    """Return whether the start of the system has ended.
+    """Return whether the system has finished starting.
 
-    It has once systemd had no job left, or once the boot's target was reached: a job that delays
+    That is when systemd has no job left, or when the boot's target is reached: a job that delays
     boot-complete.target may wait for a verdict long after that.
     """
     finished = _show(host, "FinishTimestampMonotonic")
@@ -75,9 +75,9 @@ def is_password_asked(host: Host) -> bool:
 
 
 def read_need(host: Host) -> str:
-    """Return whose work this host's next boot is for: then it is no trial. Empty for nobody's.
+    """Return the special task of the next boot, which is then not a trial; empty if none.
 
-    Early in that boot the files are still there, and it returns what this one is for.
+    Early in that boot the files still exist, so the result describes the current boot.
     """
     if any(os.path.lexists(host.path(link)) for link in _UPDATE_LINKS):
         return "an offline update"

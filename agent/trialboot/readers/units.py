@@ -39,8 +39,7 @@ def _read_unit(host: Host, name: str) -> Unit:
 def read_refusals(host: Host, names: Sequence[str], signs: Any) -> tuple[str, ...]:
     """Return the newest log lines of these services in this boot that match `signs`.
 
-    They only explain a failing check and decide nothing, so a journal that cannot be read counts
-    as one without such lines.
+    They only explain a failing check and decide nothing, so an unreadable journal counts as empty.
     """
     lines: list[str] = []
     options = ("--output=cat", "--lines=200", "--no-pager", "--quiet")
@@ -54,7 +53,7 @@ def read_refusals(host: Host, names: Sequence[str], signs: Any) -> tuple[str, ..
 
 
 def read_processes(host: Host, names: Sequence[str]) -> tuple[Process, ...] | Unknown:
-    """Count the running processes of each name, which the kernel cuts; zombies do not run."""
+    """Count the running processes of each name, as the kernel truncates it; without zombies."""
     try:
         counts = Counter(process.name for process in running(host, names))
     except HostError as error:

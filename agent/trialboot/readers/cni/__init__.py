@@ -1,5 +1,5 @@
 """Reads the CNI of this node: its configuration, its agents, and the errors in their logs.
 
-Others write these files: they may be links, pipes or endless, with bytes of any kind. So each is
-read up to a limit, nothing is waited for, and what makes no sense is left out.
+Other programs write these files, so they may be links, pipes or endless, and may contain any
+bytes. Each is read up to a limit and without blocking, and invalid content is left out.
 """

@@ -18,8 +18,8 @@ from trialboot.readers.cni.logs import read_log_refusals
 def read_agents(host: Host) -> tuple[Agent, ...] | Unknown:
     """Return the agents that run, and those whose container ran in this boot and is down.
 
-    k3s runs flannel and kube-proxy inside its own process, which stands for them. A process in a
-    pod of another namespace than `NAMESPACES` is no agent, whatever its name.
+    k3s runs flannel and kube-proxy inside its own process, which represents them. A process in a
+    pod outside `NAMESPACES` is not an agent, whatever its name.
     """
     try:
         boot = pods.read_this_boot(host)
@@ -68,9 +68,10 @@ class _Agents:
         return Container(name=next(usual, agent), image=container.image)
 
     def _read_crashed(self) -> Iterator[Agent]:
-        """Read the agents of which no process has a known name: most crash, others are up.
+        """Read the agents without a process of a known name: most are crashing, some are up.
 
-        Between two runs only its logs show an agent; Calico's is called otherwise since 3.33.
+        Between two runs an agent shows only in its logs. Calico's process has a different name
+        since 3.33.
         """
         for pod in self._pods.values():
             if not NAMESPACES.fullmatch(pod.namespace):
@@ -82,7 +83,7 @@ class _Agents:
                     yield self._read_agent(AGENT_OF[name], age, pod, container)
 
     def _find_process(self, pod: pods.LoggedPod, name: str) -> tuple[float, Container]:
-        """Return the age of a container's oldest process, whatever that is called; 0 for none."""
+        """Return the age of a container's oldest process, whatever its name; 0 if it has none."""
         containers: dict[int, Container] = {}
 
         def is_in_it(pid: int) -> bool:

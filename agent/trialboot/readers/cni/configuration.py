@@ -1,11 +1,12 @@
 """Reads the CNI configuration that the container runtime of this node uses.
 
-Runtimes differ where the first file by name is broken or empty. containerd then has no network at
-all (containerd/go-cni: opts.go). CRI-O and cri-dockerd pass it over and take the next one
+Runtimes differ if the first file by name is broken or empty. containerd then has no network at
+all (containerd/go-cni: opts.go). CRI-O and cri-dockerd skip it and use the next one
 (cri-o/ocicni: pkg/ocicni/ocicni.go; Mirantis/cri-dockerd: network/cni/cni.go).
 
-Multus makes no network itself: it calls the plugins of a delegate, which its configuration holds
-or names (k8snetworkplumbingwg/multus-cni: docs/configuration.md). They are read too.
+Multus sets up no network itself: it calls the plugins of a delegate, which its configuration
+contains or names (k8snetworkplumbingwg/multus-cni: docs/configuration.md). These plugins are read
+too.
 """
 
 import hashlib
@@ -30,27 +31,27 @@ _FOLDERS: Final = (
     "/etc/cni/net.d",
 )
 _PASSES_OVER: Final = ("/run/crio/crio.sock", "/run/cri-dockerd.sock")
-"""Sockets of the runtimes that pass over a broken file: there once one has run in this boot."""
+"""Sockets of the runtimes that skip a broken file; they exist once it has run in this boot."""
 _ENDINGS: Final = (".conf", ".conflist", ".json")
 _MOST_FILES: Final = 10_000
 _LARGEST: Final = 1 << 20
 _MULTUS: Final = frozenset({"multus", "multus-shim"})
 _MULTUS_FOLDER: Final = "/etc/cni/multus/net.d"
 _IN_POD: Final = "/host"
-"""Where Multus' pod has the host's folders: its paths may begin with it."""
+"""Where Multus' pod mounts the host's folders; its paths may have this prefix."""
 
 
 def read_configuration(host: Host) -> CniConfiguration | Unknown | None:
-    """Read the first file by name of the first folder that has one; None if none has.
+    """Read the first file by name in the first folder that has any; None if there is none.
 
-    A file that makes no sense is Unknown, and only some runtimes take the next one then.
+    An invalid file is Unknown, unless the runtime skips it and a later file is valid.
     """
     configurations = (_read_folder(host, folder) for folder in _FOLDERS)
     return next(filter(None, configurations), None)
 
 
 def parse_configuration(path: str, raw: bytes) -> CniConfiguration | Unknown:
-    """Parse one file: a `.conflist` has a list of plugins, any other file is a single one."""
+    """Parse one file: a `.conflist` has a list of plugins, any other file is a single plugin."""
     shown = printable(path)
     try:
         plugins = _plugins(path, raw)
@@ -72,12 +73,12 @@ def _plugins(path: str, raw: bytes) -> Any:
 
 
 def _joined(types: tuple[str, ...], delegates: Iterable[str]) -> tuple[str, ...]:
-    """Return the types of plugins with those of delegates behind them, each of these once."""
+    """Return the plugin types, followed by the delegates' types without duplicates."""
     return (*types, *(kind for kind in dict.fromkeys(delegates) if kind not in types))
 
 
 def _delegates_in(plugin: Mapping[str, Any]) -> Iterator[str]:
-    """Return the types of the delegates that Multus' configuration holds, if it uses them."""
+    """Yield the types of the delegates in Multus' configuration, if it uses them."""
     delegates = plugin.get("delegates")
     if plugin["type"] not in _MULTUS or plugin.get("clusterNetwork"):
         return
@@ -140,7 +141,7 @@ def _read_delegate(host: Host, folder: str, multus: Mapping[str, Any]) -> CniCon
 
 
 def _paths(host: Host, wanted: str, folder: str) -> Iterator[str]:
-    """Return the paths that a path in Multus' pod may have on the host: of a file, or a folder."""
+    """Yield the possible host paths of a file or folder path in Multus' pod."""
     for path in (wanted, wanted.removeprefix(_IN_POD)):
         yield path
         yield from islice(_paths_in(host, path), 1)
@@ -148,7 +149,7 @@ def _paths(host: Host, wanted: str, folder: str) -> Iterator[str]:
 
 
 def _paths_in(host: Host, *folders: str) -> Iterator[str]:
-    """Return the paths of all configurations in these folders; none of one that has none."""
+    """Yield the paths of all configurations in these folders; skip unreadable folders."""
     for folder in folders:
         with suppress(OSError, ValueError):
             yield from (f"{folder}/{name}" for name in _files(host, folder))
@@ -163,7 +164,7 @@ def _plugin_type(plugin: Any) -> str:
 
 
 def _files(host: Host, folder: str) -> list[str]:
-    """Return the configurations of a folder by name; none without one. Raises `OSError`."""
+    """Return a folder's configuration files, sorted; empty if missing. Raises `OSError`."""
     try:
         entries = os.scandir(host.path(folder))
     except (FileNotFoundError, NotADirectoryError):

@@ -1,4 +1,4 @@
-"""Reads to which pod, container or service a process belongs, and which image it runs."""
+"""Reads which pod, container or service a process belongs to, and which image it runs."""
 
 import json
 from contextlib import suppress
@@ -38,7 +38,7 @@ _LARGEST: Final = 1 << 20
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ProcessPlace:
-    """Pod, container and service of a process by its control groups; empty where it has none."""
+    """Pod, container and service of a process, from its control groups; empty if none."""
 
     pod: str = ""
     container: str = ""
@@ -47,7 +47,7 @@ class ProcessPlace:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Container:
-    """Name and image of a container; empty where its runtime does not say."""
+    """Name and image of a container; empty if its runtime does not report them."""
 
     name: str = ""
     image: str = ""

@@ -1,4 +1,4 @@
-"""Reads all facts about the CNI that a sample of the network has."""
+"""Reads all facts about the CNI for one sample of the network."""
 
 from trialboot.core.verify.facts import Cni
 from trialboot.host.door import Host
@@ -8,7 +8,7 @@ from trialboot.readers.cni.pods import read_bound_pods
 
 
 def read_cni(host: Host) -> Cni:
-    """Read what is cheap enough for each sample; the kernel's log is not (`read_splats`)."""
+    """Read the facts that are cheap enough for each sample; not the kernel log (`read_splats`)."""
     return Cni(
         configuration=read_configuration(host),
         agents=read_agents(host),

@@ -1,4 +1,4 @@
-"""Reads log lines about refusals by the kernel: evidence that is shown beside a failing check."""
+"""Reads log lines about refusals by the kernel: evidence that is shown with a failing check."""
 
 import errno
 import json
@@ -36,7 +36,7 @@ def read_log_refusals(host: Host, logs: Sequence[Log], boot: ThisBoot) -> tuple[
 
 
 def parse_refusals(text: str, boot: ThisBoot) -> list[str]:
-    """Return the matching lines of this boot, the newest first, without the runtime's marks."""
+    """Return the matching lines of this boot, the newest first, without the runtime's prefix."""
     entries = [_parse_line(line) for line in text.splitlines() if REFUSAL.search(line)]
     return [printable(words) for at, words in reversed(entries) if at is None or at >= boot.began]
 
@@ -44,8 +44,8 @@ def parse_refusals(text: str, boot: ThisBoot) -> list[str]:
 def read_splats(host: Host) -> tuple[str, ...]:
     """Return the newest lines in the kernel's log of this boot that show a broken verifier.
 
-    Starts a process, so call it only if a check fails. The lines decide nothing, so a journal that
-    cannot be read counts as one without them. /dev/kmsg would need a capability and a device.
+    Starts a process, so call it only if a check fails. The lines decide nothing, so an unreadable
+    journal counts as empty. /dev/kmsg would need a capability and a device.
     """
     options = ("--dmesg", "--boot", "--priority=warning", "--output=cat", "--lines=2000")
     try:
@@ -57,7 +57,7 @@ def read_splats(host: Host) -> tuple[str, ...]:
 
 
 def _tail(host: Host, path: str) -> bytes:
-    """Read the end of a log, through a link only if it leads to one of docker's logs."""
+    """Read the end of a log, following a link only if it leads to one of docker's logs."""
     try:
         return read_tail(path, _TAIL)
     except OSError as error:

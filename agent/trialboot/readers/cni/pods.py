@@ -1,9 +1,9 @@
 """Reads the pods that have logs, and how often their containers were restarted in this boot.
 
 The kubelet names logs `/var/log/pods/NAMESPACE_POD_UID/CONTAINER/N.log`. N is how often the
-container was restarted since the pod was made, over reboots too; only the newest two are kept.
-For each start it also makes a file for the container's last message, and keeps these files until
-the pod is deleted (kubernetes/kubernetes#121180), so they can be counted.
+container was restarted since the pod was created, across reboots; only the newest two are kept.
+For each start it also creates a file for the container's termination message, and keeps these
+files until the pod is deleted (kubernetes/kubernetes#121180), so they can be counted.
 """
 
 import os
@@ -24,9 +24,10 @@ _BOUND: Final = (
     "/var/lib/k0s/kubelet/pods",
     "/var/snap/microk8s/common/var/lib/kubelet/pods",
 )
-"""Where kubelets keep a folder for each pod that is bound to this node, from its first look on."""
+"""Where kubelets keep a folder for each pod that is bound to this node, once they see it."""
 _IN_HOST_NETWORK: Final = b"# Kubernetes-managed hosts file (host network)."
-"""How /etc/hosts begins in such a pod (kubernetes/kubernetes, pkg/kubelet/kubelet_pods.go)."""
+"""The start of a host-network pod's /etc/hosts (kubernetes/kubernetes,
+pkg/kubelet/kubelet_pods.go)."""
 _FOLDER: Final = regex(r"([-a-z0-9]+)_[-.a-z0-9]+_([-0-9a-f]{32,36})")
 _LOG: Final = regex(r"(\d{1,9})\.log")
 _MOST_PODS: Final = 4096
@@ -41,16 +42,16 @@ _SLACK: Final = 30.0
 class ThisBoot:
     """The time from the start of this boot until now, by the wall clock, in Unix seconds.
 
-    Logs of earlier boots are kept, and the kubelet counts on.
+    Logs of earlier boots are kept, and the kubelet keeps counting across reboots.
     """
 
     began: float
     now: float
 
     def includes(self, moment: float) -> bool:
-        """Return whether a moment lies in this boot.
+        """Return whether a moment is within this boot.
 
-        One in the future was written before the reboot, by a clock that was ahead of ours.
+        A future timestamp was written before the reboot, by a clock that was ahead of ours.
         """
         return self.began <= moment <= self.now + _SLACK
 
@@ -81,7 +82,7 @@ def read_this_boot(host: Host) -> ThisBoot:
 
 
 def read_pods(host: Host) -> dict[str, LoggedPod]:
-    """Return the pods that have logs, by their UID; none if the folder cannot be read."""
+    """Return the pods that have logs, by their UID; empty if the folder cannot be read."""
     root = os.fspath(host.path(_LOGS))
     pods = {}
     for name in _folders(root, _MOST_PODS):
@@ -95,7 +96,7 @@ def read_bound_pods(host: Host) -> int | Unknown:
     """Count the pods of the pod network that are bound to this node, by the kubelet's folders.
 
     The API server is not asked. A pod that has not started yet has no /etc/hosts, and counts.
-    If no pod with logs has a folder, the kubelet keeps them elsewhere.
+    If no pod with logs has a folder, the kubelet keeps its folders elsewhere.
     """
     roots = [root for root in _BOUND if host.path(root).is_dir()]
     folders = {uid: root for root in roots for uid in _folders(str(host.path(root)), _MOST_PODS)}
@@ -122,7 +123,7 @@ def read_logs(pod: LoggedPod, container: str, boot: ThisBoot) -> tuple[Log, ...]
     """Return the logs of a container by attempt. A log belongs to the boot that last wrote to it.
 
     No container outlives a reboot, so no log has lines of two boots. After a rotation the newest
-    part has the plain name. Docker's logs are links, made when the container started.
+    part has the plain name. Docker's logs are links, created when the container started.
     """
     folder = f"{pod.folder}/{container}"
     logs = []
@@ -147,8 +148,8 @@ def read_starts(host: Host, pod: LoggedPod, container: str, boot: ThisBoot) -> i
 def count_restarts(logs: Collection[Log], starts: int | None) -> int | None:
     """Return how often a container was restarted in this boot; None if nothing shows it.
 
-    Exact if the last log of the boot before is still there. Otherwise there were at least as many
-    as the logs show; the starts may be too many, as the runtime may have refused some of them.
+    Exact if the last log of the previous boot still exists. Otherwise the logs give a lower bound;
+    `starts` may be too high, because the runtime may have refused some starts.
     """
     now = [log.attempt for log in logs if log.this_boot]
     if not now:
@@ -169,7 +170,7 @@ def _folders(folder: str, most: int) -> list[str]:
 
 
 def _changes(folder: str, most: int) -> list[tuple[str, float]]:
-    """Return name and change time of each entry of a folder; links are not followed."""
+    """Return name and mtime of each entry of a folder; links are not followed."""
     changes = []
     try:
         with os.scandir(folder) as entries:

@@ -22,7 +22,7 @@ _LISTED: Final = (
     ("disk", "/sys/block", "/device", "rev"),
     ("infiniband", "/sys/class/infiniband", "", "fw_ver"),
 )
-"""Kind, folder of the devices, and where below the name of each its version is."""
+"""Kind, folder of the devices, and the subfolder and file with each device's version."""
 _NVIDIA: Final = "/proc/driver/nvidia/gpus"
 _CARD: Final = regex(r"card\d+", re.ASCII)
 _MICROCODE: Final = regex(r"^microcode[ \t]*:[ \t]*(\w+)[ \t]*$", re.ASCII | re.MULTILINE)
@@ -76,7 +76,7 @@ def parse_microcode(text: str) -> tuple[str, ...]:
 def parse_nvidia(text: str) -> dict[str, str]:
     """Parse model and versions in `/proc/driver/nvidia/gpus/BUS/information`.
 
-    What the driver does not know (`N/A`, `??`) is left out.
+    Values that the driver does not know (`N/A`, `??`) are left out.
     """
     rows = {key: _plain(value) for key, value in _NVIDIA_LINE.findall(text)}
     return {key: value for key, value in rows.items() if not _NOTHING.fullmatch(value)}

@@ -1,4 +1,4 @@
-"""Reads the firmware versions of network devices by devlink: the running and the stored ones.
+"""Reads the firmware versions of network devices with devlink: the running and the stored ones.
 
 Kernel: Documentation/networking/devlink/devlink-info.rst, linux/devlink.h, linux/genetlink.h.
 """
@@ -13,7 +13,7 @@ from trialboot.host import netlink
 
 ask_generic_netlink: Final = partial(netlink.exchange, protocol=16)  # NETLINK_GENERIC
 _HEADER: Final = 4
-"""Bytes of struct genlmsghdr: command, version, reserved."""
+"""The size of struct genlmsghdr, in bytes: command, version, reserved."""
 _CONTROLLER, _GET_FAMILY, _FAMILY_ID, _FAMILY_NAME = 0x10, 3, 1, 2
 _GET_INFO, _BUS, _NAME, _RUNNING, _STORED = 51, 1, 2, 101, 102
 _VERSION_NAME, _VERSION_VALUE = 103, 104
@@ -43,7 +43,7 @@ def read_devlink(
 
 
 def _devices(body: bytes) -> Iterator[Device]:
-    """Yield each running version of a device, beside another one in its flash memory."""
+    """Yield each running version of a device, with the stored version if that differs."""
     attributes = list(_attributes(body))
     single = dict(attributes)
     device = f"{_printable(single.get(_BUS, b''))}/{_printable(single.get(_NAME, b''))}"

@@ -15,7 +15,7 @@ _WAITING: Final = frozenset({1, 4})
 
 
 def read_pending(host: Host) -> tuple[tuple[Device, ...], tuple[str, ...]]:
-    """Return the devices whose update waits, and a sentence if fwupd cannot be asked.
+    """Return the devices with a pending update, and a sentence if fwupd cannot be queried.
 
     fwupd is never started for this: if it does not run, the result is empty.
     """
@@ -30,7 +30,7 @@ def read_pending(host: Host) -> tuple[tuple[Device, ...], tuple[str, ...]]:
 
 
 def parse_pending(rows: object) -> tuple[Device, ...]:
-    """Return the devices in the answer to GetDevices (`aa{sv}`) whose update waits."""
+    """Return the devices in the answer to GetDevices (`aa{sv}`) that have a pending update."""
     devices = []
     for row in rows if isinstance(rows, list | tuple) else ():
         state = row.get("UpdateState") if isinstance(row, dict) else None

@@ -27,10 +27,10 @@ _SIOCETHTOOL: Final = 0x8946
 _GDRVINFO: Final = 3
 _LENGTH: Final = 196
 _WORD: Final = 32
-"""`struct ethtool_drvinfo` (linux/ethtool.h): u32 cmd, then words of 32 bytes, 196 in all."""
+"""`struct ethtool_drvinfo` (linux/ethtool.h): u32 cmd, then 32-byte strings; 196 bytes in all."""
 
 _SILENT: Final = frozenset({errno.EOPNOTSUPP, errno.ENODEV})
-"""An interface without a driver (lo), and one that went away since it was listed."""
+"""Errors of an interface without a driver (lo), or of one removed since it was listed."""
 
 _UP: Final = 0x1
 _REJECT: Final = 0x200
@@ -51,7 +51,7 @@ _IPV6: Final = regex(
 def ask_driver(name: str) -> bytes:
     """Return an interface's ETHTOOL_GDRVINFO; needs no privilege. Raises `OSError`.
 
-    Sockets of every family take this request; AF_UNIX is the one that a sandbox allows.
+    Sockets of every family accept this request; AF_UNIX is the one that a sandbox allows.
     """
     answer = ctypes.create_string_buffer(_GDRVINFO.to_bytes(4, sys.byteorder), _LENGTH)
     request = struct.pack("16sP16x", os.fsencode(name)[:15], ctypes.addressof(answer))
@@ -65,7 +65,7 @@ def read_interfaces(host: Host, *, ask: AskDriver = ask_driver) -> tuple[Interfa
 
     `driver` is the module's name if /sys shows it, otherwise the name that the driver reports.
     `default_route` is true for the links of default routes in the main tables, whatever their
-    metric, and for what these links are built on: ports of a bridge, members of a bond.
+    metric, and for the links that these are built on: ports of a bridge, members of a bond.
     """
     try:
         ipv4, ipv6 = "/proc/net/route", "/proc/net/ipv6_route"
@@ -98,7 +98,7 @@ def parse_default_links(ipv4: str, ipv6: str) -> frozenset[str]:
     )
 
 
-def _interface(host: Host, name: str, default_route: bool, ask: AskDriver) -> Interface:  # noqa: FBT001  a field handed on
+def _interface(host: Host, name: str, default_route: bool, ask: AskDriver) -> Interface:  # noqa: FBT001  a field passed on
     try:
         driver, firmware, bus = parse_driver_info(ask(name))
     except OSError as error:
@@ -119,7 +119,7 @@ def _target(link: Path) -> str:
     """Return the name of the file that a link of sysfs points to; empty if there is no link."""
     try:
         return link.readlink().name if link.is_symlink() else ""
-    except FileNotFoundError:  # made by software, or its driver is built in
+    except FileNotFoundError:  # a virtual device, or its driver is built in
         return ""
 
 
@@ -130,7 +130,7 @@ def _with_lower_links(host: Host, links: Iterable[str]) -> set[str]:
     while waiting:
         name = waiting.pop()
         folder = host.path(f"{_FOLDER}/{name}")
-        if name not in needed and folder.is_dir():  # else it went away after the routes were read
+        if name not in needed and folder.is_dir():  # may be gone since the routes were read
             names = [path.name for path in folder.iterdir()]
             waiting += [name.removeprefix("lower_") for name in names if name.startswith("lower_")]
         needed.add(name)

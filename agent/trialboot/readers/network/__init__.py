@@ -61,7 +61,7 @@ _SILENT: Final = 0x01 | 0x20  # NUD_INCOMPLETE, NUD_FAILED
 _ANSWERED: Final = 0x02 | 0x04 | 0x08 | 0x10  # NUD_REACHABLE, _STALE, _DELAY, _PROBE
 _NEW_NEIGHBOUR: Final = 28
 _CREATE: Final = 0x400  # NLM_F_CREATE
-_USE: Final = 0x01  # NTF_USE: ask, and change nothing that is known
+_USE: Final = 0x01  # NTF_USE: resolve the neighbour, and change no known entry
 _DESTINATION: Final = 1  # NDA_DST
 _MAC_ORIGINS: Final = {b"0": "permanent", b"1": "random", b"2": "stolen", b"3": "set"}
 
@@ -72,9 +72,9 @@ def read_network(
     *,
     exchange: netlink.Netlink = netlink.exchange,
 ) -> Network:
-    """Read each part of the network by itself; one that cannot be read is Unknown.
+    """Read each part of the network separately; one that cannot be read is Unknown.
 
-    `attachments` are those of `readers.ebpf`. Links are read last, so that they include all links
+    `attachments` come from `readers.ebpf`. Links are read last, so that they include all links
     that the other parts name.
     """
     read = partial(_dump, host, exchange)
@@ -135,7 +135,7 @@ def parse_address(body: bytes, names: Names) -> tuple[Address, ...]:
     if family not in netlink.FAMILIES or index not in names:
         return ()
     attributes = netlink.parse_attributes(body, 8)
-    # On a point-to-point link IFA_ADDRESS is that of the other end, and IFA_LOCAL ours. On other
+    # On a point-to-point link IFA_ADDRESS is the peer's address, and IFA_LOCAL ours. On other
     # links IPv6 has no IFA_LOCAL.
     own = netlink.address_in(family, attributes.get(2) or attributes.get(1, b""))
     return (Address(link=names[index], address=f"{own}/{length}", scope=scope),)
@@ -163,7 +163,7 @@ def parse_tunnel(body: bytes, names: Names) -> tuple[Tunnel, ...]:
 
 
 def parse_asked(body: bytes, names: Names) -> tuple[Gateway, ...]:
-    """Parse one RTM_NEWNEIGH message of a neighbour that was asked for its MAC; else empty."""
+    """Parse one RTM_NEWNEIGH message; empty unless the neighbour was asked for its MAC."""
     family, index, state = netlink.unpack("=B3xiH2x", body)
     if family not in netlink.FAMILIES or not state & (_ANSWERED | _SILENT) or index not in names:
         return ()
@@ -174,8 +174,8 @@ def parse_asked(body: bytes, names: Names) -> tuple[Gateway, ...]:
 def ask_gateways(network: Network, *, exchange: netlink.Netlink = netlink.exchange) -> None:
     """Ask default gateways for their MAC, as the first packet through them would.
 
-    On a node whose own network is silent nobody may have asked, or not since the gateway can be
-    reached: the kernel keeps a silence until somebody asks again. The next sample has the answers.
+    On an idle node nothing may have resolved the gateway, or not since it became reachable: the
+    kernel keeps a failed entry until the next attempt. The next sample has the answers.
     """
     if isinstance(network.routes, Unknown) or isinstance(network.gateways, Unknown):
         return
@@ -183,7 +183,7 @@ def ask_gateways(network: Network, *, exchange: netlink.Netlink = netlink.exchan
     for link, address in sorted(_default_gateways(network.routes) - known):
         family = socket.AF_INET6 if ":" in address else socket.AF_INET
         raw = socket.inet_pton(family, address)
-        with suppress(OSError):  # the link went away, or we are not root: it stays unasked
+        with suppress(OSError):  # the link went away, or we are not root: it is not asked
             head = struct.pack("=B3xiHBB", family, socket.if_nametoindex(link), 0, _USE, 0)
             question = head + struct.pack("=HH", 4 + len(raw), _DESTINATION) + raw
             netlink.ask(exchange, _NEW_NEIGHBOUR, question, flags=_CREATE)

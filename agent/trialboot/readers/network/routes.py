@@ -45,8 +45,8 @@ _ROUTE_ATTRIBUTES: Final = frozenset(
 _PASSING: Final = frozenset(
     {RTA_IIF, RTA_PRIORITY, RTA_PREFSRC, RTA_CACHEINFO, RTA_PREF, RTA_EXPIRES, RTA_UID, RTA_NH_ID}
 )
-"""What a healthy reboot may change: the order of routes, the node's own address, ages and
-counters, the number of a nexthop object."""
+"""Attributes that a healthy reboot may change: the order of routes, the node's own address, ages
+and counters, the number of a nexthop object."""
 _ENCAPSULATIONS: Final = {
     1: "mpls", 2: "ip", 3: "ila", 4: "ip6", 5: "seg6", 6: "bpf", 7: "seg6local", 8: "rpl",
     9: "ioam6", 10: "xfrm",
@@ -57,7 +57,7 @@ _RULE_ATTRIBUTES: Final = frozenset({
     FRA_DST, FRA_SRC, FRA_IIFNAME, FRA_GOTO, FRA_PRIORITY, FRA_FWMARK, FRA_TABLE, FRA_FWMASK,
     FRA_PROTOCOL,
 })  # fmt: skip
-"""Attributes of a rule that have a field of their own, its order, and who made it."""
+"""Attributes of a rule that have a field of their own, its order, and its creator."""
 _RULE_WORDS: Final = {
     12: ("tun_id", ">Q"), 13: ("suppress_ifgroup", "=I"), 14: ("suppress_prefixlength", "=I"),
     19: ("l3mdev", "=B"), 20: ("uidrange", "=II"), 22: ("ipproto", "=B"), 23: ("sport", "=HH"),
@@ -67,7 +67,7 @@ _RULE_WORDS: Final = {
 _UNSET: Final = frozenset(
     {"suppress_prefixlength 4294967295", "sport_mask 65535", "dport_mask 65535"}
 )
-"""What the kernel shows where nobody has set it, and older kernels do not."""
+"""Defaults that the kernel reports for unset attributes, and that older kernels omit."""
 _INVERTED: Final = 0x2  # FIB_RULE_INVERT
 
 
@@ -109,11 +109,11 @@ def parse_route(
 
 
 def _route_words(attributes: netlink.Attributes) -> tuple[str, ...]:
-    """Return what a route has beside its fields, in the words of ip-route(8)."""
+    """Return a route's attributes that have no field, in the syntax of ip-route(8)."""
     words = []
     for kind in sorted(attributes.keys() - _ROUTE_ATTRIBUTES - _PASSING):
         value = attributes[kind]
-        if kind == RTA_METRICS:  # all but the MTU are for speed
+        if kind == RTA_METRICS:  # all but the MTU only tune performance
             mtu = netlink.number_in(netlink.parse_attributes(value), RTAX_MTU)
             words += [f"mtu {mtu}"] if mtu else []
         elif kind == RTA_ENCAP_TYPE:
@@ -150,7 +150,7 @@ def parse_rule(body: bytes, _names: Names) -> tuple[Rule, ...]:
 
 
 def _rule_words(attributes: netlink.Attributes) -> tuple[str, ...]:
-    """Return what a rule has beside its fields, in the words of ip-rule(8)."""
+    """Return a rule's attributes that have no field, in the syntax of ip-rule(8)."""
     words = []
     for kind in sorted(attributes.keys() - _RULE_ATTRIBUTES):
         value = attributes[kind]
