@@ -62,9 +62,9 @@ _SYSCALL.restype = ctypes.c_long
 _SYSCALL.argtypes = (ctypes.c_long, ctypes.c_int, ctypes.c_void_p, ctypes.c_uint)
 _MACHINE: Final = os.uname().machine
 _LSM_CGROUP: Final = 43
-_ROOM: Final = 64  # initial capacity of a query, in programs
-_MOST_ROOM: Final = 4096
-_LOG: Final = 1 << 16  # bytes of the verifier's log that are kept
+_CAPACITY: Final = 64  # initial capacity of a query, in programs
+_MAX_CAPACITY: Final = 4096
+_LOG_BYTES: Final = 1 << 16  # bytes of the verifier's log that are kept
 _LOAD_TRIES: Final = 5  # the verifier answers EAGAIN while a signal is pending
 NO_SUCH_PLACE: Final = (errno.ENOENT, errno.ENODEV, errno.ENXIO)
 """Errors of a device or cgroup that was removed meanwhile."""
@@ -87,7 +87,7 @@ def bpf(command: int, attributes: Attributes, machine: str = _MACHINE) -> int:
     return checked(answer, f"bpf(2) command {command}")
 
 
-def query(syscall: Syscall, target: int, kind: int, room: int = _ROOM) -> tuple[int, ...]:
+def query(syscall: Syscall, target: int, kind: int, room: int = _CAPACITY) -> tuple[int, ...]:
     """Return the ids of the programs of one attach type; empty if the target was removed.
 
     Raises `OSError`, EINVAL for an attach type that the kernel does not know.
@@ -102,7 +102,7 @@ def query(syscall: Syscall, target: int, kind: int, room: int = _ROOM) -> tuple[
     except OSError as error:
         if error.errno in NO_SUCH_PLACE:
             return ()
-        if error.errno == errno.ENOSPC and room < _MOST_ROOM:
+        if error.errno == errno.ENOSPC and room < _MAX_CAPACITY:
             return query(syscall, target, kind, room * 4)
         raise
     return tuple(ids[: struct.unpack_from("=I", attributes, 24)[0]])
@@ -272,7 +272,7 @@ def load_program(
     expected_attach: int = 0,
     licence: bytes = b"GPL",
     level: int = 1,
-    room: int = _LOG,
+    room: int = _LOG_BYTES,
 ) -> int:
     """Load a program, with a log of at most `room` bytes; return its descriptor.
 
@@ -280,8 +280,8 @@ def load_program(
     """
     log = ctypes.create_string_buffer(room)
     code = ctypes.create_string_buffer(instructions, len(instructions))
-    words = ctypes.create_string_buffer(licence)
-    addresses = (len(instructions) // 8, ctypes.addressof(code), ctypes.addressof(words))
+    licence_buffer = ctypes.create_string_buffer(licence)
+    addresses = (len(instructions) // 8, ctypes.addressof(code), ctypes.addressof(licence_buffer))
     logging = (level, room, ctypes.addressof(log))
     fields = struct.pack(
         "=IIQQIIQII16sII", kind, *addresses, *logging, 0, 0, b"trialboot", 0, expected_attach
@@ -292,5 +292,5 @@ def load_program(
                 return syscall(PROG_LOAD, ctypes.create_string_buffer(fields, len(fields)))
         return syscall(PROG_LOAD, ctypes.create_string_buffer(fields, len(fields)))
     except OSError as error:
-        said = log.value.decode(errors="replace")
-        raise ProgramRefusedError(error.errno or errno.EINVAL, said) from error
+        message = log.value.decode(errors="replace")
+        raise ProgramRefusedError(error.errno or errno.EINVAL, message) from error

@@ -22,8 +22,8 @@ NEW_NETWORK: Final = 0x40000000
 
 _GRACE: Final = 5.0
 """Extra seconds after the time limit, for a child that hangs in the kernel."""
-_MOST: Final = 1 << 20  # bytes of an answer
-_PIECE: Final = 1 << 16
+_MAX_ANSWER: Final = 1 << 20  # bytes of an answer
+_CHUNK: Final = 1 << 16
 _PARENT_DEATH: Final = 1  # PR_SET_PDEATHSIG
 _FAILED: Final = 1
 _GOOD, _BAD = b"+", b"-"
@@ -39,7 +39,7 @@ def call(function: Function, *, seconds: float, memory: int, namespaces: int = 0
     child = os.fork()
     if child == 0:
         os.close(receive)
-        _answer(function, send, parent, (seconds, memory, namespaces))
+        _run_child(function, send, parent, (seconds, memory, namespaces))
     os.close(send)
     try:
         answer = _answer_in_time(receive, child, seconds)
@@ -60,11 +60,11 @@ def _answer_in_time(receive: int, child: int, seconds: float) -> bytes:
         os.kill(child, signal.SIGKILL)
         if _read(receive, _GRACE) is not None:  # the pipe is closed: the child is dead
             os.waitpid(child, 0)
-        raise HostError(_late(seconds))
+        raise HostError(_timeout_message(seconds))
     return answer
 
 
-def _answer(
+def _run_child(
     function: Function, send: int, parent: int, limits: tuple[float, int, int]
 ) -> NoReturn:
     """Run the function in the child and write its answer. The child always exits here."""
@@ -103,8 +103,8 @@ def _read(receive: int, seconds: float) -> bytes | None:
     if not poll.poll(seconds * 1000):
         return None
     answer = b""
-    while len(answer) < _MOST:
-        piece = os.read(receive, _PIECE)
+    while len(answer) < _MAX_ANSWER:
+        piece = os.read(receive, _CHUNK)
         if not piece:
             break
         answer += piece
@@ -116,9 +116,9 @@ def _why_ended(status: int, seconds: float) -> str:
         return "it ended without a word"
     number = os.WTERMSIG(status)
     if number == signal.SIGALRM:
-        return _late(seconds)
+        return _timeout_message(seconds)
     return f"it was ended by {signal.Signals(number).name}"
 
 
-def _late(seconds: float) -> str:
+def _timeout_message(seconds: float) -> str:
     return f"it took more than {seconds:.0f} s"

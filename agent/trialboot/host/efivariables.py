@@ -21,9 +21,9 @@ from trialboot.host.files import opened
 VARIABLES: Final = "/sys/firmware/efi/efivars"
 GLOBAL: Final = "8be4df61-93ca-11d2-aa0d-00e098032b8c"
 """EFI_GLOBAL_VARIABLE: vendor of the firmware's own variables (UEFI specification 2.10, 3.3)."""
-_LARGEST: Final = 64 << 10
+_MAX_BYTES: Final = 64 << 10
 _ATTRIBUTES: Final = 4
-_KEPT: Final = struct.pack("<I", 7)
+_PERSISTENT: Final = struct.pack("<I", 7)
 """Non-volatile, with boot service and runtime access (8.2.1)."""
 
 _GET_FLAGS: Final = 0x80086601
@@ -43,7 +43,7 @@ def write(host: Host, name: str, value: bytes, vendor: str = GLOBAL) -> None:
 
     An unchanged value is not written, because the firmware's memory wears out.
     """
-    path, content = host.path(_file(name, vendor)), _KEPT + value
+    path, content = host.path(_file(name, vendor)), _PERSISTENT + value
     before = _raw(path)
     if before == content:
         return
@@ -84,7 +84,7 @@ def _file(name: str, vendor: str) -> str:
 def _raw(path: Path) -> bytes | None:
     try:
         with path.open("rb") as file:
-            return file.read(_LARGEST)
+            return file.read(_MAX_BYTES)
     except (FileNotFoundError, NotADirectoryError):
         return None
 
@@ -111,15 +111,15 @@ def _names(host: Host) -> list[str]:
 @contextmanager
 def _mutable(path: str) -> Iterator[None]:
     """Temporarily clear the immutable flag, which the kernel sets on unknown variables."""
-    guarded = _flags(path)
-    if guarded & _IMMUTABLE:
-        _set_flags(path, guarded & ~_IMMUTABLE)
+    flags = _flags(path)
+    if flags & _IMMUTABLE:
+        _set_flags(path, flags & ~_IMMUTABLE)
     try:
         yield
     finally:
-        if guarded & _IMMUTABLE:
+        if flags & _IMMUTABLE:
             with suppress(FileNotFoundError):
-                _set_flags(path, guarded)
+                _set_flags(path, flags)
 
 
 def _flags(path: str) -> int:

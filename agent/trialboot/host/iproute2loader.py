@@ -40,16 +40,16 @@ ENTRIES: Final = 1024
 
 _SCHED_CLS: Final = 3
 _TAIL_CALL: Final = regex(r"\d+/.*", re.ASCII)
-_OF_MAPS: Final = frozenset({12, 13})  # array and hash of maps
+_MAPS_OF_MAPS: Final = frozenset({12, 13})  # array and hash of maps
 _ANY_INNER: Final = Map(kind=2, key=4, value=1 << 19, entries=1)
 """The inner map if the object defines none: Cilium's agent creates these maps beforehand."""
 _MAP, _VALUE = 1, 2  # BPF_PSEUDO_MAP_FD, BPF_PSEUDO_MAP_VALUE
 _STEPS, _BRIEF = 1, 4  # log levels: each step; only the result
-_ROOM: Final = {_STEPS: 16 << 20, _BRIEF: 1 << 20}
+_LOG_BYTES: Final = {_STEPS: 16 << 20, _BRIEF: 1 << 20}
 _INTERNAL: Final = {524: "ENOTSUPP"}  # a kernel-internal errno that the verifier returns
 
 
-class _NotMadeError(Exception):
+class _MapError(Exception):
     """A map could not be created, which says nothing about the programs."""
 
 
@@ -72,7 +72,7 @@ def load_object(
                 continue
             try:
                 instructions = _with_maps(found, code, made, opened)
-            except _NotMadeError as error:
+            except _MapError as error:
                 return Unknown(str(error))
             kind = _kind(code.section, name, kind_of)
             result = _load(code, instructions, kind, found.licence)
@@ -94,7 +94,7 @@ def _with_maps(found: Object, code: Code, made: dict[int, int], opened: ExitStac
     instructions = bytearray(code.instructions)
     for one in code.references:
         if one.map not in made:
-            made[one.map] = _make(found.maps[one.map], opened)
+            made[one.map] = _create(found.maps[one.map], opened)
         source = _MAP if one.offset is None else _VALUE
         instructions[one.at + 1] = instructions[one.at + 1] & 15 | source << 4
         struct.pack_into("<i", instructions, one.at + 4, made[one.map])
@@ -102,13 +102,13 @@ def _with_maps(found: Object, code: Code, made: dict[int, int], opened: ExitStac
     return bytes(instructions)
 
 
-def _make(wanted: Map, opened: ExitStack) -> int:
-    inner = wanted.inner or (_ANY_INNER if wanted.kind in _OF_MAPS else None)
+def _create(wanted: Map, opened: ExitStack) -> int:
+    inner = wanted.inner or (_ANY_INNER if wanted.kind in _MAPS_OF_MAPS else None)
     entries = min(wanted.entries, ENTRIES) if wanted.kind in TABLES else wanted.entries
     try:
         descriptor = create_map(
             bpf, wanted.kind, key=wanted.key, value=wanted.value, entries=max(entries, 1),
-            flags=wanted.flags, inner=_make(inner, opened) if inner else 0,
+            flags=wanted.flags, inner=_create(inner, opened) if inner else 0,
         )  # fmt: skip
         opened.callback(os.close, descriptor)
         if wanted.content:
@@ -116,7 +116,7 @@ def _make(wanted: Map, opened: ExitStack) -> int:
             set_first_value(bpf, descriptor, wanted.content, freeze=frozen)
     except OSError as error:
         why = f"a map of type {wanted.kind} was not made: {error.strerror}"
-        raise _NotMadeError(why) from error
+        raise _MapError(why) from error
     return descriptor
 
 
@@ -143,7 +143,7 @@ def _load_once(
     try:
         descriptor = load_program(
             bpf, kind[0], instructions, expected_attach=kind[1], licence=licence, level=level,
-            room=_ROOM[level],
+            room=_LOG_BYTES[level],
         )  # fmt: skip
     except ProgramRefusedError as error:
         number = error.errno or 0

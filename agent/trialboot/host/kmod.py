@@ -24,7 +24,7 @@ LIBKMOD: Final = "libkmod.so.2"
 LIBZSTD: Final = "libzstd.so.1"
 
 _CUT: Final = "it cannot be unpacked: it is cut short"
-_PIECE: Final = 4 << 20  # bytes unpacked at a time
+_CHUNK: Final = 4 << 20  # bytes unpacked at a time
 _XZ_MEMORY: Final = 128 << 20  # the kernel's own modules ask for 2 MiB
 _GZIP: Final = 16 + zlib.MAX_WBITS  # with gzip's header and nothing else
 _ZSTD_DAMAGED: Final = (1 << 64) - 2  # ZSTD_CONTENTSIZE_ERROR
@@ -37,9 +37,9 @@ _INDEX_OF_BUILTIN: Final = "modules.builtin.alias.bin"  # optional, also for lib
 _OFFSET_IN_FILE: Final = 0x0FFFFFFF  # the upper four bits of an offset are the node's flags
 _PREFIX, _VALUES, _CHILDREN = 0x80000000, 0x40000000, 0x20000000  # libkmod/libkmod-index.c
 _NUMBER: Final = struct.Struct(">I")
-_LONGEST_WORD: Final = 2048  # libkmod joins the folder and a path in PATH_MAX bytes
-_LONGEST_TEXT: Final = 1 << 16  # a module with all that it depends on
-_DEEPEST: Final = 4096  # characters in the longest alias; libkmod recurses once for each
+_MAX_PATH: Final = 2048  # libkmod joins the folder and a path in PATH_MAX bytes
+_MAX_TEXT: Final = 1 << 16  # a module with all that it depends on
+_MAX_DEPTH: Final = 4096  # characters in the longest alias; libkmod recurses once for each
 
 _KMOD_FUNCTIONS: Final[Functions] = {
     "kmod_new": (ctypes.c_void_p, (ctypes.c_char_p, ctypes.c_void_p)),
@@ -84,11 +84,11 @@ def unpack_zstd(packed: bytes, *, library: str = LIBZSTD, most: int = MOST) -> m
         raise HostError("it cannot be unpacked: it is no whole zstd frame")
     if bound > most:
         raise _too_large(most)
-    room = ctypes.create_string_buffer(bound)
-    size = zstd.ZSTD_decompress(room, bound, packed, len(packed))
+    buffer = ctypes.create_string_buffer(bound)
+    size = zstd.ZSTD_decompress(buffer, bound, packed, len(packed))
     if zstd.ZSTD_isError(size):
         raise HostError("it cannot be unpacked: its zstd frames are damaged")
-    return memoryview(room)[:size].cast("B")
+    return memoryview(buffer)[:size].cast("B")
 
 
 def look_up(
@@ -119,7 +119,7 @@ def _too_large(most: int) -> HostError:
     return HostError(f"it unpacks to more than {most >> 20} MiB")
 
 
-def _joined(pieces: Iterable[bytes], refusal: type[Exception], most: int) -> memoryview:
+def _joined(pieces: Iterable[bytes], error_type: type[Exception], most: int) -> memoryview:
     """Join the pieces in one buffer, so that a large module is not in memory twice."""
     content = bytearray()
     try:
@@ -127,7 +127,7 @@ def _joined(pieces: Iterable[bytes], refusal: type[Exception], most: int) -> mem
             content += piece
             if len(content) > most:
                 raise _too_large(most)
-    except refusal as error:
+    except error_type as error:
         raise HostError(f"it cannot be unpacked: {error}") from error
     return memoryview(content)
 
@@ -136,7 +136,7 @@ def _pieces_of_xz(packed: bytes) -> Iterator[bytes]:
     unpacker = lzma.LZMADecompressor(format=lzma.FORMAT_XZ, memlimit=_XZ_MEMORY)
     rest = packed
     while rest or not unpacker.needs_input:
-        yield unpacker.decompress(rest, _PIECE)
+        yield unpacker.decompress(rest, _CHUNK)
         rest = b""
         if unpacker.eof:
             return
@@ -147,7 +147,7 @@ def _pieces_of_gzip(packed: bytes) -> Iterator[bytes]:
     unpacker = zlib.decompressobj(_GZIP)
     piece, rest = b"", packed
     while piece or rest:
-        piece = unpacker.decompress(rest, _PIECE)
+        piece = unpacker.decompress(rest, _CHUNK)
         rest = unpacker.unconsumed_tail
         yield piece
         if unpacker.eof:
@@ -190,7 +190,7 @@ def _is_index(raw: bytes) -> bool:
     while waiting:
         node, depth = waiting.pop()
         at = node & _OFFSET_IN_FILE
-        if at in seen or depth > _DEEPEST or not _INDEX.size <= at < len(raw):
+        if at in seen or depth > _MAX_DEPTH or not _INDEX.size <= at < len(raw):
             return False
         seen.add(at)
         try:
@@ -223,8 +223,8 @@ def _children(raw: bytes, node: int) -> tuple[tuple[int, ...], int]:
 
 
 def _end_of_text(raw: bytes, at: int) -> int:
-    end = raw.index(b"\0", at, at + _LONGEST_TEXT)
-    if end - at > _LONGEST_WORD and max(map(len, raw[at:end].split(b" "))) > _LONGEST_WORD:
+    end = raw.index(b"\0", at, at + _MAX_TEXT)
+    if end - at > _MAX_PATH and max(map(len, raw[at:end].split(b" "))) > _MAX_PATH:
         raise ValueError("a path is longer than any")
     return end + 1
 
@@ -246,7 +246,7 @@ def _context(kmod: ctypes.CDLL, folder: Path) -> Iterator[int]:
 
 
 def _modules_for(kmod: ctypes.CDLL, context: int, alias: str) -> tuple[str, ...]:
-    if len(alias) > _DEEPEST:
+    if len(alias) > _MAX_DEPTH:
         return ()  # libkmod would put it on its stack
     modules = ctypes.c_void_p()
     problem = kmod.kmod_module_new_from_lookup(

@@ -35,7 +35,7 @@ _USUAL, _BRIEF = 0, 4  # log levels: libbpf's default; the verifier's result wit
 _TOO_LARGE: Final = "E2BIG"
 _NOT_OPENED: Final = "libbpf cannot open it"
 _WARNINGS: Final = 0  # LIBBPF_WARN
-_LONGEST: Final = 16 << 20  # bytes of one message; the verifier's whole log is one message
+_MAX_MESSAGE: Final = 16 << 20  # bytes of one message; the verifier's whole log is one message
 _FIRST_LINES, _LAST_LINES = 20, 200  # lines kept of each message
 _Print: Final = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_int, ctypes.c_char_p, ctypes.c_void_p)
 _POINTER, _TEXT, _INT = ctypes.c_void_p, ctypes.c_char_p, ctypes.c_int
@@ -134,7 +134,7 @@ def _load(
         object_ = library.bpf_object__open_mem(content, len(content), ctypes.byref(options))
         problem = library.libbpf_get_error(object_)
         if problem:
-            return Unknown(f"{_NOT_OPENED}: {_last(lines, problem)}")
+            return Unknown(f"{_NOT_OPENED}: {_last_message(lines, problem)}")
         try:
             _choose(library, object_, only)
             why = _prepare(library, object_, name, log_level)
@@ -190,12 +190,12 @@ def _programs(library: ctypes.CDLL, object_: int) -> Iterator[AcceptedProgram]:
 def _each(library: ctypes.CDLL, what: str, object_: int) -> Iterator[int]:
     newer, older = _RENAMED[what]
     function, place = newer if hasattr(library, newer[0]) else older
-    following = getattr(library, function)
-    following.restype, following.argtypes = _POINTER, (_POINTER, _POINTER)
-    item = following(*(object_, None) if place == 0 else (None, object_))
+    next_item = getattr(library, function)
+    next_item.restype, next_item.argtypes = _POINTER, (_POINTER, _POINTER)
+    item = next_item(*(object_, None) if place == 0 else (None, object_))
     while item:
         yield item
-        item = following(*(object_, item) if place == 0 else (item, object_))
+        item = next_item(*(object_, item) if place == 0 else (item, object_))
 
 
 @contextmanager
@@ -213,13 +213,13 @@ def _messages(library: ctypes.CDLL) -> Iterator[list[str]]:
 def _collector(collected: list[str]) -> Callable[[int, bytes, Any], int]:
     libc = ctypes.CDLL(None)
     libc.vsnprintf.argtypes = (_POINTER, ctypes.c_size_t, _TEXT, _POINTER)
-    room = mmap.mmap(-1, _LONGEST)  # unused pages need no memory
-    place = ctypes.addressof(ctypes.c_char.from_buffer(room))
+    buffer = mmap.mmap(-1, _MAX_MESSAGE)  # unused pages need no memory
+    place = ctypes.addressof(ctypes.c_char.from_buffer(buffer))
 
-    def collect(level: int, words: bytes, arguments: Any) -> int:
+    def collect(level: int, template: bytes, arguments: Any) -> int:
         if level == _WARNINGS:
-            size = min(libc.vsnprintf(place, _LONGEST, words, arguments), _LONGEST - 1)
-            lines = room[: max(size, 0)].decode(errors="replace").splitlines()
+            size = min(libc.vsnprintf(place, _MAX_MESSAGE, template, arguments), _MAX_MESSAGE - 1)
+            lines = buffer[: max(size, 0)].decode(errors="replace").splitlines()
             collected.extend(lines[:_FIRST_LINES])
             collected.extend(lines[_FIRST_LINES:][-_LAST_LINES:])
         return 0
@@ -227,6 +227,6 @@ def _collector(collected: list[str]) -> Callable[[int, bytes, Any], int]:
     return collect
 
 
-def _last(lines: list[str], problem: int) -> str:
+def _last_message(lines: list[str], problem: int) -> str:
     filled = [line.removeprefix("libbpf: ") for line in lines if line.strip()]
     return filled[-1] if filled else os.strerror(abs(problem))

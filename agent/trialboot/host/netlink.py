@@ -20,7 +20,7 @@ Attributes: TypeAlias = dict[int, bytes]
 
 FAMILIES: Final = {2: 4, 10: 16}  # address size in bytes of IPv4 and IPv6; others are ignored
 TRIES: Final = 5  # attempts per dump
-_LARGEST_ERROR: Final = 4095  # MAX_ERRNO of the kernel
+_MAX_ERRNO: Final = 4095  # MAX_ERRNO of the kernel
 _PAUSE: Final = 0.05  # seconds between two tries
 _GET_LINK: Final = 18
 # Counters are two thirds of a link's message, and are not needed.
@@ -113,7 +113,7 @@ def parse_dump(datagrams: Iterable[bytes]) -> tuple[bytes, ...]:
         if kind in {2, 3}:  # NLMSG_ERROR, NLMSG_DONE: both may carry an error
             (problem,) = unpack("=i", body) if body else (0,)
             if problem:
-                number = min(-problem, _LARGEST_ERROR)
+                number = min(-problem, _MAX_ERRNO)
                 raise OSError(number, os.strerror(number), "netlink")
             return tuple(bodies)
         bodies.append(body)

@@ -52,7 +52,7 @@ def matching(host: Host, is_wanted: Callable[[int], bool]) -> tuple[Running, ...
     import psutil  # noqa: PLC0415  3 MiB: only if it is needed
 
     proc = str(host.path("/proc"))
-    with _psutil_reads(proc):
+    with _psutil_procfs(proc):
         try:
             pids = [pid for pid in psutil.pids() if is_wanted(pid)]
             booted = psutil.boot_time()
@@ -66,7 +66,7 @@ def matching(host: Host, is_wanted: Callable[[int], bool]) -> tuple[Running, ...
 
 
 @contextmanager
-def _psutil_reads(proc: str) -> Iterator[None]:
+def _psutil_procfs(proc: str) -> Iterator[None]:
     """Point psutil to this folder, and restore it afterwards: the setting is global."""
     import psutil  # noqa: PLC0415  see above
 

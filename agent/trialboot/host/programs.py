@@ -56,13 +56,13 @@ class Ran:
     seconds: float
 
 
-_PULSE: Final = 0.05
+_POLL_SECONDS: Final = 0.05
 """Seconds between two checks whether a program has ended."""
-_PIPE: Final = 1 << 16
+_PIPE_BYTES: Final = 1 << 16
 """The capacity of a pipe, in bytes."""
-_FULL_PIPES: Final = 16
+_FINAL_READS: Final = 16
 """The maximum number of reads after the program exits: a child may still be writing."""
-_DYING: Final = 2.0
+_KILL_SECONDS: Final = 2.0
 """Seconds to wait after SIGKILL; a process that survives longer is stuck in the kernel."""
 
 
@@ -81,10 +81,10 @@ def run_check(
         output = _Output(process.stdout.fileno(), most_bytes)
         ended = False
         while not ended and time.monotonic() < began + seconds:
-            output.wait(_PULSE)
+            output.wait(_POLL_SECONDS)
             ended = _has_ended(process.pid)
         _kill_group(process)
-        for _ in range(_FULL_PIPES):
+        for _ in range(_FINAL_READS):
             if not output.wait(0):
                 break
     code = process.returncode if ended else None
@@ -122,7 +122,7 @@ def _kill_group(process: Any) -> None:
 
     os.killpg(process.pid, signal.SIGKILL)
     with suppress(subprocess.TimeoutExpired):
-        process.wait(timeout=_DYING)
+        process.wait(timeout=_KILL_SECONDS)
 
 
 class _Output:
@@ -130,7 +130,7 @@ class _Output:
 
     def __init__(self, pipe: int, most_bytes: int) -> None:
         self._pipe = pipe
-        self._most = most_bytes
+        self._max_bytes = most_bytes
         self._open = True
         self.last = b""
 
@@ -141,7 +141,7 @@ class _Output:
             return False
         if not select.select([self._pipe], [], [], seconds)[0]:
             return False
-        some = os.read(self._pipe, _PIPE)
-        self._open = bool(some)
-        self.last = (self.last + some)[-self._most :]
+        chunk = os.read(self._pipe, _PIPE_BYTES)
+        self._open = bool(chunk)
+        self.last = (self.last + chunk)[-self._max_bytes :]
         return self._open

@@ -12,7 +12,7 @@ from trialboot.host.files import Place, opened
 LONGEST: Final = 300
 """The maximum length of a line that is kept as evidence, in characters."""
 _PAGE: Final = 4096
-_PIECE: Final = 1 << 18
+_CHUNK: Final = 1 << 18
 """The size of one read, in bytes: Python allocates this much, however little is returned."""
 
 
@@ -61,7 +61,7 @@ def _plain_file(path: Place, flags: int = 0) -> Iterator[int]:
 def _read(descriptor: int, most: int) -> bytes:
     parts = []
     while most > 0:
-        part = os.read(descriptor, min(most, _PIECE))
+        part = os.read(descriptor, min(most, _CHUNK))
         if not part:
             break
         parts.append(part)

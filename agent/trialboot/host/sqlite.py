@@ -8,9 +8,9 @@ from typing import Any, Final, TypeVar
 from trialboot.core.facts import Unknown
 
 _T = TypeVar("_T")
-_STEPS: Final = 5_000_000
+_MAX_STEPS: Final = 5_000_000
 """The maximum number of SQLite instructions per query; a row takes about 15."""
-_PATIENCE: Final = 0.5
+_LOCK_SECONDS: Final = 0.5
 """Seconds to wait for a lock; readers and one writer do not lock each other out."""
 
 
@@ -26,10 +26,10 @@ def read_rows(
         # file and works on a read-only file system. It ignores the log, which must be empty.
         mode = "mode=ro" if settled is None else "mode=ro&immutable=1"
         address = f"{path.absolute().as_uri()}?{mode}"
-        with closing(sqlite3.connect(address, timeout=_PATIENCE, uri=True)) as base:
+        with closing(sqlite3.connect(address, timeout=_LOCK_SECONDS, uri=True)) as database:
             # A damaged or hostile schema may loop: the first call of the handler stops the query.
-            base.set_progress_handler(lambda: 1, _STEPS)
-            found = parse(base.execute(query, values))
+            database.set_progress_handler(lambda: 1, _MAX_STEPS)
+            found = parse(database.execute(query, values))
         moved = settled is not None and _settled(path) != settled
     except (sqlite3.Error, OSError) as error:
         return Unknown(str(error))

@@ -13,9 +13,9 @@ _FAILURES: Final = {
     "oom-kill": "the kernel ended it: it needed more memory than there was",
 }
 """The results of a service that are more specific than «failed» (org.freedesktop.systemd1(5))."""
-_PAUSE: Final = 0.2
+_POLL_SECONDS: Final = 0.2
 """Seconds between two polls of a unit."""
-_PATIENCE: Final = 20.0
+_START_SECONDS: Final = 20.0
 """Seconds that our services wait for the units that they are ordered after."""
 
 
@@ -39,7 +39,7 @@ def start_ours(host: Host, verb: str, *units: str) -> None:
     fails or times out, they are started without their dependencies.
     """
     try:
-        host.run(("systemctl", verb, *units), timeout=_PATIENCE)
+        host.run(("systemctl", verb, *units), timeout=_START_SECONDS)
     except HostError:
         host.run(("systemctl", "start", "--job-mode=ignore-dependencies", *units))
 
@@ -57,7 +57,7 @@ def run_unit(host: Host, unit: str, limit: float) -> str:
         if host.monotonic() > until:
             host.call(*MANAGER, "StopUnit", unit, "replace")
             raise HostError(f"{unit} did not end within {limit:.0f} s")
-        host.sleep(_PAUSE)
+        host.sleep(_POLL_SECONDS)
     return str(unit_property(host, unit, "Service", "Result"))
 
 

@@ -63,7 +63,7 @@ def link_tree(source: Path, target: Path, cache: Cache | None = None) -> list[tu
                     folders.append((entry.path, place))
                 elif stat.S_ISLNK(status.st_mode):
                     Path(place).symlink_to(Path(entry.path).readlink())
-                elif stat.S_ISREG(status.st_mode) and not _linked(
+                elif stat.S_ISREG(status.st_mode) and not _try_link(
                     entry.path, place, status, known
                 ):
                     refused.append((Path(entry.path), Path(place)))
@@ -72,7 +72,7 @@ def link_tree(source: Path, target: Path, cache: Cache | None = None) -> list[tu
 
 def link_file(source: Path, target: Path, cache: Cache) -> bool:
     """Hard-link one file as `link_tree` does; return False if the file system refuses."""
-    return _linked(os.fspath(source), os.fspath(target), source.lstat(), cache)
+    return _try_link(os.fspath(source), os.fspath(target), source.lstat(), cache)
 
 
 def remove_tree(root: Path, cache: Cache) -> None:
@@ -86,28 +86,28 @@ def remove_tree(root: Path, cache: Cache) -> None:
         if stat.S_ISREG(status.st_mode) and status.st_nlink > 1:
             with opened(path, os.O_PATH | os.O_NOFOLLOW) as descriptor:
                 path.unlink()
-                _renew(cache, status, os.fstat(descriptor))
+                _rekey(cache, status, os.fstat(descriptor))
     shutil.rmtree(root)
 
 
-def _linked(source: str, target: str, before: os.stat_result, cache: Cache) -> bool:
+def _try_link(source: str, target: str, before: os.stat_result, cache: Cache) -> bool:
     try:
         os.link(source, target)
     except (FileNotFoundError, FileExistsError):
         raise
     except OSError:
         return False
-    _renew(cache, before, os.lstat(target))
+    _rekey(cache, before, os.lstat(target))
     return True
 
 
-def _renew(cache: Cache, before: os.stat_result, after: os.stat_result) -> None:
+def _rekey(cache: Cache, before: os.stat_result, after: os.stat_result) -> None:
     """Update the cache for a file whose ctime we have changed, if nothing else has changed."""
     for kind in _KINDS:
         known = cache.pop(f"{kind}{key_of(before)}", None)
-        if known is not None and _bytes_of(before) == _bytes_of(after):
+        if known is not None and _content_key(before) == _content_key(after):
             cache[f"{kind}{key_of(after)}"] = known
 
 
-def _bytes_of(status: os.stat_result) -> tuple[int, int, int, int]:
+def _content_key(status: os.stat_result) -> tuple[int, int, int, int]:
     return status.st_dev, status.st_ino, status.st_size, status.st_mtime_ns

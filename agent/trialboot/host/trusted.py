@@ -13,7 +13,7 @@ from typing import Final
 from trialboot.core.formats.scripthead import against_start
 from trialboot.host.door import Host
 
-_MOST_LINKS: Final = 40
+_MAX_LINKS: Final = 40
 """The kernel's own limit on links in a path."""
 _HEAD: Final = 256
 """How much of a script's first line the kernel reads, in bytes."""
@@ -27,7 +27,7 @@ def find_unsafe(root: Path, file: Path, groups: Collection[int] = ()) -> Path | 
     `OSError` if the file cannot be reached.
     """
     trusted = {0, os.getegid(), *groups}
-    return next((part for part in _way(root, file) if _is_unsafe(part.lstat(), trusted)), None)
+    return next((part for part in _walk(root, file) if _is_unsafe(part.lstat(), trusted)), None)
 
 
 def _is_unsafe(status: os.stat_result, groups: Collection[int]) -> bool:
@@ -41,7 +41,7 @@ def _is_unsafe(status: os.stat_result, groups: Collection[int]) -> bool:
     return bool(by_group or status.st_mode & stat.S_IWOTH)
 
 
-def _way(root: Path, file: Path) -> Iterator[Path]:
+def _walk(root: Path, file: Path) -> Iterator[Path]:
     """Yield each folder and link through which the kernel finds a file, and the file."""
     yield root
     at, ahead, links = root, [*reversed(file.relative_to(root).parts)], 0
@@ -53,7 +53,7 @@ def _way(root: Path, file: Path) -> Iterator[Path]:
             at = part
             continue
         links += 1
-        if links > _MOST_LINKS:
+        if links > _MAX_LINKS:
             raise OSError(errno.ELOOP, os.strerror(errno.ELOOP), str(file))
         target = part.readlink()
         if target.is_absolute():

@@ -21,16 +21,16 @@ from trialboot.loaders.menu_instead import read_disk_image
 
 _SHIM: Final = "605dab50-e046-4300-abb6-3dd810dd8b23"
 """Vendor of shim's variables (SHIM_LOCK_GUID)."""
-_WITH_ALL: Final = 1 << 20
+_MONOLITHIC_BYTES: Final = 1 << 20
 """Only a GRUB with all its modules built in reaches this size, in bytes."""
 _FOLDERS: Final = ("/boot/grub", "/boot/grub2")
-_LARGEST_IMAGE: Final = 4 << 20
+_MAX_IMAGE: Final = 4 << 20
 """The maximum size of an image, in bytes; with all its modules GRUB has about three MiB."""
-_FIRST: Final = "normal.mod"
+_FIRST_MODULE: Final = "normal.mod"
 """The module that GRUB loads first; it provides the menu."""
 _NOT_STARTED: Final = frozenset({errno.ENOENT, errno.ENXIO, errno.ENOMEDIUM, errno.EIO})
 """Errors of a removed or failed disk, which the firmware cannot boot from either."""
-_LARGEST: Final = 16 << 10
+_MAX_SECTION: Final = 16 << 10
 """The maximum size of a text section or of the string table, in bytes."""
 
 
@@ -95,13 +95,13 @@ def _read_program(host: Host, place: str, cache: Cache, *, is_verified: bool) ->
         damage = _damage(headers, size, is_verified=is_verified)
         if headers is None or damage:
             return BootProgram(place=place, content=content, damage=damage)
-        texts = pe.Part(headers.texts, _LARGEST) if headers.texts else None
+        texts = pe.Part(headers.texts, _MAX_SECTION) if headers.texts else None
         sections = pe.long_names(headers.sections, _read_part(file, texts))
         about = _read_part(file, sections.get(".sbat")).decode("utf-8", "replace")
         level = _read_part(file, sections.get(".sbatlevel"))
     # The owner may have requested another level for the next boot (mokutil --set-sbat-policy).
-    is_ordered = efivariables.read(host, "SbatPolicy", _SHIM) is not None
-    loads_modules = not headers.is_signed and size < _WITH_ALL
+    has_policy = efivariables.read(host, "SbatPolicy", _SHIM) is not None
+    loads_modules = not headers.is_signed and size < _MONOLITHIC_BYTES
 
     def build() -> str:
         return grubbuild.build_of_program(path.read_bytes())
@@ -112,7 +112,7 @@ def _read_program(host: Host, place: str, cache: Cache, *, is_verified: bool) ->
         version=sbat.parse_version(about),
         build=_build_of(content, cache, build) if loads_modules else "",
         generations=sbat.parse_generations(about),
-        revokes="" if is_ordered else sbat.parse_automatic_level(level),
+        revokes="" if has_policy else sbat.parse_automatic_level(level),
     )
 
 
@@ -128,7 +128,7 @@ def _read_part(file: BinaryIO, part: pe.Part | None) -> bytes:
     if part is None:
         return b""
     file.seek(part.offset)
-    return file.read(min(part.size, _LARGEST))
+    return file.read(min(part.size, _MAX_SECTION))
 
 
 def read_boot_sectors(host: Host, cache: Cache) -> BootPrograms | Unknown:
@@ -172,17 +172,17 @@ def _read_modules(
     `image` is the file that grub-install creates together with them. Raises `OSError`.
     """
     folders = (f"{folder}/{platform}" for folder in _FOLDERS)
-    folder = next((each for each in folders if host.path(f"{each}/{_FIRST}").is_file()), "")
+    folder = next((each for each in folders if host.path(f"{each}/{_FIRST_MODULE}").is_file()), "")
     if not folder:
         return None
-    content = cached_sha256(host.path(f"{folder}/{_FIRST}"), cache)
+    content = cached_sha256(host.path(f"{folder}/{_FIRST_MODULE}"), cache)
     place = host.path(f"{folder}/{image}")
     if not place.is_file():
         return GrubModules(folder=folder, content=content)
 
     def build() -> str:
         with place.open("rb") as file:
-            return build_of(file.read(_LARGEST_IMAGE))
+            return build_of(file.read(_MAX_IMAGE))
 
     made = _build_of(cached_sha256(place, cache), cache, build)
     return GrubModules(folder=folder, content=content, build=made)

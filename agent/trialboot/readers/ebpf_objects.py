@@ -21,7 +21,7 @@ from trialboot.host import bpf
 from trialboot.host.door import Host
 
 MOST_PINS: Final = 10_000
-_MOST_PROGRAMS: Final = 10
+_MAX_PROGRAMS: Final = 10
 _PINS: Final = "/sys/fs/bpf"
 _WORD: Final = regex(r"[0-9A-Za-z]+")
 _NUMBER: Final = regex(r"[0-9a-f]{8,}|[0-9]+")
@@ -34,12 +34,12 @@ _LINK_TYPES: Final = (
 def read_objects(host: Host, *, syscall: bpf.Syscall = bpf.bpf) -> BpfObjects | Unknown:
     """Read all programs, maps and links of the host, and the pins in its bpffs."""
     try:
-        programs = list(_described(syscall, bpf.PROGRAMS))
+        programs = list(_infos(syscall, bpf.PROGRAMS))
         return BpfObjects(
             programs=len(programs),
             largest=_largest(programs),
-            maps=_count(map(bpf.map_name, _described(syscall, bpf.MAPS))),
-            links=_count(map(_link_type, _described(syscall, bpf.LINKS))),
+            maps=_count(map(bpf.map_name, _infos(syscall, bpf.MAPS))),
+            links=_count(map(_link_type, _infos(syscall, bpf.LINKS))),
             pins=_read_pins(host.path(_PINS)),
         )
     except OSError as error:
@@ -55,7 +55,7 @@ def _largest(programs: Iterable[bytes]) -> tuple[ProgramSize, ...]:
     for info in programs:
         name = bpf.program_name(info)
         sizes[name] = max(bpf.verified_instructions(info), sizes.get(name, 0))
-    largest = sorted(sizes.items(), key=lambda item: (-item[1], item[0]))[:_MOST_PROGRAMS]
+    largest = sorted(sizes.items(), key=lambda item: (-item[1], item[0]))[:_MAX_PROGRAMS]
     return tuple(ProgramSize(program=name, verified_instructions=n) for name, n in largest)
 
 
@@ -64,7 +64,7 @@ def pin_class(path: str) -> str:
     return _WORD.sub(lambda word: pod_class(word[0]) or _NUMBER.sub("*", word[0]), path)
 
 
-def _described(syscall: bpf.Syscall, kind: bpf.ObjectKind) -> Iterator[bytes]:
+def _infos(syscall: bpf.Syscall, kind: bpf.ObjectKind) -> Iterator[bytes]:
     return filter(None, (bpf.read_info(syscall, kind, id_) for id_ in bpf.ids(syscall, kind)))
 
 

@@ -16,7 +16,7 @@ from trialboot.host.door import Host
 from trialboot.loaders.inherited import find_copies
 
 _FLAGS: Final = ("/run/reboot-required", "/var/run/reboot-required")
-_LARGEST: Final = 64 << 10
+_MAX_BYTES: Final = 64 << 10
 
 
 def read_evidence(host: Host) -> tuple[str, ...]:
@@ -50,7 +50,7 @@ def parse_packages(text: str) -> tuple[str, ...]:
 def _packages(host: Host, flag: str) -> str:
     try:
         with host.path(f"{flag}.pkgs").open("rb") as file:
-            names = parse_packages(file.read(_LARGEST).decode(errors="replace"))
+            names = parse_packages(file.read(_MAX_BYTES).decode(errors="replace"))
     except FileNotFoundError:
         return ""
     except OSError as error:

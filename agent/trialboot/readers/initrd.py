@@ -21,7 +21,7 @@ _MICROCODE: Final = "kernel/x86/microcode/"
 _BYTES_LIMIT: Final = 64 * 1024 * 1024
 _MEMBER_LIMIT: Final = 100_000
 _CUT: Final = "cut short"
-_PIECE: Final = 64 * 1024
+_CHUNK: Final = 64 * 1024
 _ALIGNMENT: Final = 4
 _LISTS: Final = "/var/lib/dpkg/info"
 _IN_INITRD: Final = re.compile(
@@ -64,7 +64,7 @@ def read_damage(host: Host, path: str, cache: Cache) -> str | Unknown:
 
 
 def _damage(descriptor: int, size: int) -> str:
-    if not os.pread(descriptor, _PIECE, 0).strip(b"\0"):  # zeros are left by a power cut
+    if not os.pread(descriptor, _CHUNK, 0).strip(b"\0"):  # zeros are left by a power cut
         return "empty"
     archives = _Archives(descriptor)
     try:
@@ -155,13 +155,13 @@ class _Archives:
             at += zeros - zeros % _ALIGNMENT
             if zeros < wanted:
                 return at
-            wanted = _PIECE
+            wanted = _CHUNK
 
     def _sha256(self, member: Member) -> str:
         digest = hashlib.sha256()
         end = member.content_at + member.size
-        for at in range(member.content_at, end, _PIECE):
-            digest.update(self._read(at, min(_PIECE, end - at)))
+        for at in range(member.content_at, end, _CHUNK):
+            digest.update(self._read(at, min(_CHUNK, end - at)))
         return digest.hexdigest()
 
     def _read(self, at: int, count: int) -> bytes:

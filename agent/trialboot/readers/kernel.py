@@ -12,9 +12,9 @@ from trialboot.core.kernel import Kernel
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
 
-_LONGEST_TEXT: Final = 16 << 10
+_MAX_TEXT: Final = 16 << 10
 """The limit in characters; COMMAND_LINE_SIZE is 2,048 on x86 and 4,096 at most elsewhere."""
-_NOTES_AT_MOST: Final = 64 << 10
+_MAX_NOTES: Final = 64 << 10
 """The limit in bytes; the kernel's own notes are a few hundred bytes."""
 
 _KEXEC: Final = 0xD
@@ -22,7 +22,7 @@ _KEXEC: Final = 0xD
 type_of_loader; arch/x86/kernel/kexec-bzimage64.c)."""
 _BY_KEXEC: Final = b"linux,booted-from-kexec"
 """What kexec_file_load(2) adds to the device tree outside x86 (Linux, drivers/of/kexec.c)."""
-_TREE_AT_MOST: Final = 2 << 20
+_MAX_DEVICE_TREE: Final = 2 << 20
 """The maximum size of a device tree that the arm64 kernel maps, in bytes (MAX_FDT_SIZE)."""
 _LOADER: Final = regex(rb"(\d{1,9})\s*")
 """Only x86 has this file. The lowest four bits are the loader's version, the others its type
@@ -46,10 +46,10 @@ def read_kernel(host: Host) -> Kernel | Unknown:
         return Unknown(str(error))
     if isinstance(kernel, Unknown):
         return kernel
-    build_id = parse_build_id(_read_optional(host, "/sys/kernel/notes", _NOTES_AT_MOST))
+    build_id = parse_build_id(_read_optional(host, "/sys/kernel/notes", _MAX_NOTES))
     loader = _LOADER.fullmatch(_read_optional(host, "/proc/sys/kernel/bootloader_type"))
     is_kexec = loader is not None and int(loader[1]) >> 4 == _KEXEC
-    device_tree = _read_optional(host, "/sys/firmware/fdt", _TREE_AT_MOST)
+    device_tree = _read_optional(host, "/sys/firmware/fdt", _MAX_DEVICE_TREE)
     return replace(
         kernel,
         build_id=build_id if isinstance(build_id, str) else "",
@@ -60,7 +60,7 @@ def read_kernel(host: Host) -> Kernel | Unknown:
 
 def parse_kernel(*, version: str, command_line: str, boot: str, stat: str) -> Kernel | Unknown:
     """Parse `/proc/version`, `cmdline`, `boot_id` and `stat` (its line btime)."""
-    if max(map(len, (version, command_line, boot))) > _LONGEST_TEXT:
+    if max(map(len, (version, command_line, boot))) > _MAX_TEXT:
         return Unknown("/proc tells more of the kernel than any kernel does")
     release = _RELEASE.match(version)
     if not release:

@@ -15,14 +15,14 @@ from trialboot.host.hashes import Cache
 from trialboot.host.kmod import unpack_gzip, unpack_xz, unpack_zstd
 from trialboot.host.reading import read_whole
 
-_MOST: Final = 256 << 20
+_MAX_KERNEL: Final = 256 << 20
 """The maximum size of an unpacked kernel, in bytes; Ubuntu's for arm64 has 70 MiB."""
-_LARGEST: Final = 4 << 20
+_MAX_CONFIG: Final = 4 << 20
 """The maximum size of a configuration, in bytes; a distribution's has about 300 KB."""
 _UNPACKERS: Final[Mapping[str, Callable[[bytes], memoryview]]] = {
-    "gzip": partial(unpack_gzip, most=_MOST),
-    "xzkern": partial(unpack_xz, most=_MOST),
-    "zstd22": partial(unpack_zstd, most=_MOST),
+    "gzip": partial(unpack_gzip, most=_MAX_KERNEL),
+    "xzkern": partial(unpack_xz, most=_MAX_KERNEL),
+    "zstd22": partial(unpack_zstd, most=_MAX_KERNEL),
 }
 
 
@@ -63,7 +63,7 @@ def _search(file: BinaryIO, offset: int, packed: kernelimage.Packed | None) -> s
     file.seek(offset + packed.offset)
     try:
         return kernelimage.banner_in(
-            unpack(file.read(_MOST if packed.size is None else packed.size))
+            unpack(file.read(_MAX_KERNEL if packed.size is None else packed.size))
         )
     except HostError as error:
         return Unknown(f"the kernel image: {error}")
@@ -87,7 +87,7 @@ def read_options(host: Host, release: str) -> tuple[tuple[str, str], ...] | Unkn
         place = next((place for place in places if host.path(place).is_file()), None)
         if place is None:
             return Unknown(f"{places[0]}: no configuration of this kernel is there")
-        raw = read_whole(host.path(place), _LARGEST)
+        raw = read_whole(host.path(place), _MAX_CONFIG)
     except OSError as error:
         return Unknown(f"configuration of kernel {release}: {error.strerror}")
     return tuple(sorted(parse_options(raw.decode(errors="replace")).items()))

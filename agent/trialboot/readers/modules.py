@@ -42,7 +42,7 @@ _MODINFO: Final = ".modinfo"
 _NOTES: Final = ".note.gnu.build-id"
 _PROTOCOL: Final = "net-pf-"
 _DEVICES: Final = "/sys/devices"
-_DEEPEST: Final = 32  # folders below /sys/devices; a disk behind several switches is at 16
+_MAX_DEPTH: Final = 32  # folders below /sys/devices; a disk behind several switches is at 16
 _NO_DEVICE_BELOW: Final = frozenset(
     (
         *("power", "queues", "statistics", "msi_irqs", "cache", "cpuidle", "cpufreq", "topology"),
@@ -71,7 +71,7 @@ def read_loaded_modules(
         paths = _dependencies(host, release, folder)
     except HostError as error:
         return Unknown(str(error))
-    read = partial(_read_known, os.fspath(host.path(folder)), {} if cache is None else cache)
+    read = partial(_read_in_tree, os.fspath(host.path(folder)), {} if cache is None else cache)
     return tuple(
         _read_loaded(host, name, uses, read(name, paths[name]) if name in paths else None)
         for name, uses in sorted(loaded.items())
@@ -100,7 +100,7 @@ def read_module_tree(
         builtin = _parse_file(host, f"{folder}/modules.builtin", parse_builtin)
     except HostError as error:
         return Unknown(str(error))
-    read = partial(_read_known, os.fspath(host.path(folder)), {} if cache is None else cache)
+    read = partial(_read_in_tree, os.fspath(host.path(folder)), {} if cache is None else cache)
     files = {paths[name]: read(name, paths[name]) for name in sorted(set(names) & set(paths))}
     lost = {path for path, file in files.items() if file == _NOT_THERE}
     return ModuleTree(
@@ -161,7 +161,7 @@ def _parse_paths(text: str, path_in: Callable[[str], str], advice: str) -> dict[
     for number, line in enumerate(text.splitlines(), 1):
         path = path_in(line)
         if is_module(path):
-            paths[_name(path)] = path
+            paths[_module_name(path)] = path
         elif line.strip():
             raise HostError(f"line {number} names no module: {advice}")
     return paths
@@ -221,7 +221,7 @@ def _text(host: Host, path: str) -> str:
     return raw.decode(errors="replace")
 
 
-def _name(path: str) -> str:
+def _module_name(path: str) -> str:
     name = path.rpartition("/")[2]
     return name[: name.rindex(".ko")].replace("-", "_")  # .ko, .ko.xz ...
 
@@ -257,7 +257,7 @@ def _attribute(path: str) -> bytes:
 # --- module files -----------------------------------------------------------------------------
 
 
-def _read_known(folder: str, cache: Cache, name: str, path: str) -> ModuleFile | Unknown:
+def _read_in_tree(folder: str, cache: Cache, name: str, path: str) -> ModuleFile | Unknown:
     """Read the file of a module, whose path is relative to the folder of its kernel's tree."""
     if path.startswith("/") or ".." in path.split("/"):
         return Unknown("it lies outside of the kernel's tree")
@@ -340,7 +340,7 @@ def _read_drivers(
 
 def _modaliases(top: str) -> Iterator[str]:
     """Yield the modaliases in sysfs. Raises `OSError`, but not for devices unplugged meanwhile."""
-    waiting = [(top, "", _DEEPEST)]
+    waiting = [(top, "", _MAX_DEPTH)]
     while waiting:
         folder, below, depth = waiting.pop()
         if depth == 0:

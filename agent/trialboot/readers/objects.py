@@ -22,7 +22,7 @@ from trialboot.host.door import Host
 LARGEST: Final = 16 << 20
 MOST_BYTES: Final = 128 << 20
 MOST_FILES: Final = 512  # Calico's image has up to 384, in the order of their names
-_MOST_NAMES: Final = 10_000  # of one folder
+_MAX_NAMES: Final = 10_000  # of one folder
 _FOLDER: Final = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 _FILE: Final = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
 _CAPABILITIES: Final = regex(rb"^CapEff:\s*([0-9a-f]+)$", re.MULTILINE)
@@ -44,7 +44,7 @@ def read_objects(host: Host) -> tuple[tuple[CompiledObject, ...], tuple[str, ...
     """Return the objects, and sentences about those that were left out."""
     objects: list[CompiledObject] = []
     left_out: list[str] = []
-    room, over = MOST_BYTES, 0
+    bytes_left, over = MOST_BYTES, 0
     for name, descriptor in _open_files(host, left_out):
         try:
             status = os.fstat(descriptor)
@@ -53,14 +53,14 @@ def read_objects(host: Host) -> tuple[tuple[CompiledObject, ...], tuple[str, ...
             if status.st_size > LARGEST:
                 left_out.append(f"{name}: it is larger than {LARGEST >> 20} MiB")
                 continue
-            if len(objects) == MOST_FILES or status.st_size > room:
+            if len(objects) == MOST_FILES or status.st_size > bytes_left:
                 over += 1
                 continue
             with os.fdopen(descriptor, "rb", closefd=False) as stream:
                 content = stream.read(status.st_size)
         finally:
             os.close(descriptor)
-        room -= len(content)
+        bytes_left -= len(content)
         objects.append(CompiledObject(name, content, shipped=not name.startswith("/")))
     if over:
         left_out.append(f"{over} more: {MOST_FILES} files and {MOST_BYTES >> 20} MiB are read")
@@ -129,7 +129,7 @@ def _names(folder: int, part: str) -> list[str]:
         return [part]
     with os.scandir(folder) as entries:
         names = (entry.name for entry in entries if fnmatchcase(entry.name, part))
-        return list(islice(names, _MOST_NAMES))
+        return list(islice(names, _MAX_NAMES))
 
 
 @contextmanager

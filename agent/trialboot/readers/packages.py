@@ -19,15 +19,15 @@ FOLDER: Final = "/var/lib/dpkg"
 STATUS: Final = f"{FOLDER}/status"
 UPDATES: Final = f"{FOLDER}/updates"
 HISTORY: Final = "/var/log/apt/history.log"
-_STATUS_AT_MOST: Final = 12 << 20
+_MAX_STATUS_BYTES: Final = 12 << 20
 """The maximum size of the status file, in bytes; 3,000 packages take 3 MiB."""
-_PACKAGES_AT_MOST: Final = 50_000
+_MAX_PACKAGES: Final = 50_000
 _TAIL: Final = 16 << 10
 """Bytes to read from the end of apt's history: usually enough for the last record."""
 _LONG_TAIL: Final = 1 << 20
 """Bytes to read for a record that names thousands of packages."""
 
-_WHOLE: Final = frozenset({b"installed", b"config-files", b"not-installed"})
+_FINISHED: Final = frozenset({b"installed", b"config-files", b"not-installed"})
 _UNPACKED: Final = frozenset(
     {b"installed", b"unpacked", b"half-configured", b"triggers-awaited", b"triggers-pending"}
 )
@@ -57,10 +57,10 @@ def read_database(host: Host) -> Database:
 
 def _read_status(host: Host) -> bytes | Unknown:
     try:
-        raw = read_whole(host.path(STATUS), _STATUS_AT_MOST)
+        raw = read_whole(host.path(STATUS), _MAX_STATUS_BYTES)
     except OSError as error:
         return Unknown(f"{STATUS}: {error.strerror}")
-    if raw.count(b"\nPackage: ") > _PACKAGES_AT_MOST:
+    if raw.count(b"\nPackage: ") > _MAX_PACKAGES:
         return Unknown(f"{STATUS}: too large to be dpkg's")
     return raw
 
@@ -83,7 +83,7 @@ def parse_status(raw: bytes) -> tuple[tuple[Package, ...], tuple[HalfDone, ...]]
         if state in _UNPACKED:
             version = _field(lines, b"\nVersion: ").decode(errors="replace")
             unpacked.append((name, architecture, version))
-        if state not in _WHOLE:
+        if state not in _FINISHED:
             half_done.append((name, architecture, state.decode(errors="replace")))
     return (
         tuple(Package(name=n, architecture=a, version=v) for n, a, v in sorted(unpacked)),

@@ -34,8 +34,8 @@ The key is the id that the kernel gave that namespace in ours. Indexes alone are
 also match the pods of a nested node.
 """
 
-_MOST_NAMESPACES: Final = 512
-_MOST_PROCESSES: Final = 16  # per namespace, whose names are read
+_MAX_NAMESPACES: Final = 512
+_MAX_PROCESSES: Final = 16  # per namespace, whose names are read
 _HOLDER: Final = "pause"
 _TRIES: Final = 5  # attempts to list the links: the kernel may change them meanwhile
 _GET_NSID: Final = 90  # RTM_GETNSID, linux/net_namespace.h
@@ -72,7 +72,7 @@ def read_pods(host: Host) -> tuple[Pod, ...] | Unknown:
         ends = parse_host_ends(_links())
         namespaces = _read_namespaces(host) if ends else {}
         readings = (_read_pod(host, processes, ends) for processes in namespaces.values())
-        pods = [pod for pod in islice(readings, _MOST_NAMESPACES) if pod]
+        pods = [pod for pod in islice(readings, _MAX_NAMESPACES) if pod]
     except OSError as error:
         return Unknown(f"pods: {error.strerror or error}")
     return tuple(sorted(pods, key=lambda pod: (pod.link not in NODE_DEVICES, pod.link)))
@@ -189,21 +189,21 @@ def _read_pod(host: Host, processes: Sequence[Namespace], ends: HostEnds) -> Pod
     names = _read_names(host, processes)
     namespace = next((one for one, name in names.items() if name != _HOLDER), processes[0])
 
-    def shown(table: str) -> str:
+    def read_table(table: str) -> str:
         with suppress(HostError):  # the process has ended, or there is no IPv6
             return host.read_text(f"/proc/{namespace.pid}/net/{table}")
         return ""
 
-    routes = shown("route")
+    routes = read_table("route")
     addresses = (
-        parse_address(shown("fib_trie"), routes, shown("igmp"), index),
-        parse_address6(shown("if_inet6"), index),
+        parse_address(read_table("fib_trie"), routes, read_table("igmp"), index),
+        parse_address6(read_table("if_inet6"), index),
     )
     return Pod(
         kind=pod_class(link) or link,
         link=link,
         index=index,
-        gateway=parse_gateway(routes, shown("ipv6_route")),
+        gateway=parse_gateway(routes, read_table("ipv6_route")),
         namespace=namespace,
         addresses=tuple(filter(None, addresses)),
         programs=tuple(dict.fromkeys(name for name in names.values() if name != _HOLDER)),
@@ -222,7 +222,7 @@ def _namespace_id(pid: int) -> int:
 
 def _read_names(host: Host, processes: Sequence[Namespace]) -> dict[Namespace, str]:
     names = {}
-    for process in processes[:_MOST_PROCESSES]:
+    for process in processes[:_MAX_PROCESSES]:
         with suppress(HostError):  # it has ended
             name = host.read_text(f"/proc/{process.pid}/comm").rstrip("\n")
             names[process] = "".join(c if c.isprintable() else "?" for c in name)

@@ -27,7 +27,7 @@ _TAIL_CALL, _SET_RETVAL = 12, 187  # BPF_FUNC_*
 _BTF: Final = "/sys/kernel/btf/vmlinux"
 _ADD_RULE: Final = ("ip6tables", "-w", "5", "-t", "mangle", "-A", "OUTPUT")
 _MARK: Final = ("-j", "MARK", "--set-xmark", "0x4000/0x4000")
-_OTHER: Final = ("-m", "conntrack", "--ctstate", "NEW", "-j", "ACCEPT")
+_CONTROL_RULE: Final = ("-m", "conntrack", "--ctstate", "NEW", "-j", "ACCEPT")
 """A rule with the same prerequisites as MARK: the table, and nft_compat with nf_tables."""
 _NO_MARK: Final = ("Extension MARK ", 'unknown option "--set-xmark"')
 """The errors of ip6tables without MARK; versions before 1.8.8 print only the second."""
@@ -36,7 +36,7 @@ _OWN_LOCK: Final = MappingProxyType({"XTABLES_LOCKFILE": f"{RUN}/xtables.lock"})
 _RULE_SECONDS: Final = 6.0
 _MARK_SECONDS: Final = 2 * _RULE_SECONDS + 1
 _MARK_MEMORY: Final = 1 << 30
-_MOST_WORDS: Final = 4096  # bytes
+_MAX_OUTPUT: Final = 4096  # bytes
 
 
 def _instruction(code: int, register: int = 0, *, source: int = 0, number: int = 0) -> bytes:
@@ -137,7 +137,7 @@ def _refusal_of_mark(host: Host) -> str:
     line = next((line for line in answer if any(words in line for words in _NO_MARK)), "")
     if not line:
         raise HostError(answer[0])
-    other = _add_rule(host, _OTHER)
+    other = _add_rule(host, _CONTROL_RULE)
     if other:
         raise HostError(f"it takes no other rule either: {other[0]}")
     return line
@@ -148,7 +148,7 @@ def _add_rule(host: Host, rule: tuple[str, ...]) -> list[str]:
     ran = host.run_check(
         (*_ADD_RULE, *rule),
         seconds=_RULE_SECONDS,
-        most_bytes=_MOST_WORDS,
+        most_bytes=_MAX_OUTPUT,
         environment=_OWN_LOCK,
     )
     if ran.code == 0:

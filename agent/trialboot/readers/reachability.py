@@ -27,7 +27,7 @@ _ARP: Final = struct.Struct("!HHBBH6s4s6s4s")
 _ETHERNET: Final = 1
 _ETH_P_ARP: Final = 0x0806
 _REQUEST, _REPLY = 1, 2
-_LARGEST: Final = 2048
+_MAX_PACKET: Final = 2048
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -149,8 +149,8 @@ def _arp(way: Way, door: Door, sockets: ExitStack) -> _Attempt:
     sock = sockets.enter_context(open_socket(socket.AF_PACKET, protocol=socket.htons(_ETH_P_ARP)))
     sock.bind((name, _ETH_P_ARP))
     mac = sock.getsockname()[4]
-    words = (_ETHERNET, 0x0800, 6, 4, _REQUEST, mac, own, bytes(6), gateway)
-    sock.sendto(_ARP.pack(*words), (name, _ETH_P_ARP, 0, 0, b"\xff" * 6))
+    fields = (_ETHERNET, 0x0800, 6, 4, _REQUEST, mac, own, bytes(6), gateway)
+    sock.sendto(_ARP.pack(*fields), (name, _ETH_P_ARP, 0, 0, b"\xff" * 6))
     return _Attempt(way=way, socket=sock, writes=False, answer=lambda: _replied(sock, gateway))
 
 
@@ -171,7 +171,7 @@ def _source(address: str) -> bytes:
 
 def _received(sock: socket.socket) -> bytes:
     try:
-        return sock.recv(_LARGEST)
+        return sock.recv(_MAX_PACKET)
     except OSError:  # nothing after all, or an ICMP error about the echo: no answer yet
         return b""
 

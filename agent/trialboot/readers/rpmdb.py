@@ -17,14 +17,14 @@ _DATABASE: Final = "rpmdb.sqlite"
 _OTHER_FORMATS: Final = ("Packages", "Packages.db")
 """Berkeley DB (RHEL 8 and older) and ndb (SUSE)."""
 
-_LARGEST: Final = 16 * 1024 * 1024
+_MAX_HEADER: Final = 16 * 1024 * 1024
 """The maximum size of a header, in bytes; a package with 20,000 files needs about 3 MiB."""
-_MOST: Final = 50_000
+_MAX_PACKAGES: Final = 50_000
 
 _HEADERS: Final = """
     SELECT CASE WHEN length(blob) <= ? THEN blob END FROM Packages LIMIT ?
 """
-_LONGEST: Final = 200
+_MAX_COMMAND: Final = 200
 """The maximum length of a command line that is shown, in characters."""
 _HISTORIES: Final = (
     # libdnf/transaction/sql/create.sql; state 0 is TransactionState::UNKNOWN.
@@ -56,7 +56,7 @@ def read_rpm_packages(host: Host) -> tuple[Package, ...] | Unknown:
     for place in PLACES:
         if host.exists(f"{place}/{_DATABASE}"):
             database = host.path(f"{place}/{_DATABASE}")
-            found = read_rows(database, _HEADERS, parse_rows, (_LARGEST, _MOST + 1))
+            found = read_rows(database, _HEADERS, parse_rows, (_MAX_HEADER, _MAX_PACKAGES + 1))
             return Unknown(f"rpm database: {found.why}") if isinstance(found, Unknown) else found
     for place in PLACES:
         for name in _OTHER_FORMATS:
@@ -69,8 +69,8 @@ def parse_rows(rows: Iterable[tuple[Any, ...]]) -> tuple[Package, ...] | Unknown
     """Parse the headers in the table `Packages`, without `gpg-pubkey`, which is only a key."""
     packages = []
     for number, (header,) in enumerate(rows, 1):
-        if number > _MOST:
-            return Unknown(f"it has more than {_MOST} packages")
+        if number > _MAX_PACKAGES:
+            return Unknown(f"it has more than {_MAX_PACKAGES} packages")
         if not isinstance(header, bytes):
             return Unknown("a header is too large, or is none")
         package = parse_header(header)
@@ -100,8 +100,8 @@ def read_unfinished(host: Host) -> tuple[str, ...] | Unknown:
 def parse_newest(program: str, row: tuple[Any, ...]) -> str:
     """Turn a record that has not ended (id, start, command line) into a sentence."""
     number, begun, line, _ = row
-    words = "".join(c if c.isprintable() else "?" for c in str(line or ""))
-    shown = f" «{words[:_LONGEST]}»" if words else ""
+    command = "".join(c if c.isprintable() else "?" for c in str(line or ""))
+    shown = f" «{command[:_MAX_COMMAND]}»" if command else ""
     return f"{program}'s transaction {number}{shown}, begun {_time(begun)}, has not ended"
 
 

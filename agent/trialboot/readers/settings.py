@@ -22,10 +22,10 @@ from trialboot.host.reading import read_whole
 from trialboot.host.trees import paths_of
 
 _FOLDERS: Final = ("/etc", "/run", "/usr/local/lib", "/usr/lib", "/lib")
-_LARGEST: Final = 1 << 20
+_MAX_BYTES: Final = 1 << 20
 """The maximum size of a settings file, in bytes."""
 
-_WHOLE: Final = (
+_HASHED: Final = (
     *("/etc/fstab", "/etc/crypttab", "/etc/default/grub", "/etc/network/interfaces"),
     *("/etc/network/interfaces.d", "/etc/netplan", "/etc/systemd/network", "/etc/cni/net.d"),
     *("/etc/modprobe.d", "/etc/initramfs-tools", "/etc/dracut.conf.d"),
@@ -142,7 +142,7 @@ def _modprobe(host: Host) -> Iterable[Setting]:
 
 
 def _files(host: Host) -> Iterator[Setting]:
-    for name in _WHOLE:
+    for name in _HASHED:
         top = host.path(name)
         paths = {name: top}
         if _kind(top) == stat.S_IFDIR:
@@ -169,7 +169,7 @@ def _text(host: Host, path: str) -> str:
     place = host.path(path)
     if _kind(place) != stat.S_IFREG:
         return ""
-    return read_whole(place, _LARGEST).decode(errors="replace")
+    return read_whole(place, _MAX_BYTES).decode(errors="replace")
 
 
 def _kind(path: Path) -> int:

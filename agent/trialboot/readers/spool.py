@@ -21,9 +21,9 @@ from trialboot.host.door import Host
 from trialboot.host.filelocks import is_file_locked
 
 FOLDER: Final = "/var/lib/trialboot/spool"
-_READ_AT_MOST: Final = 65536
+_MAX_NOTE_BYTES: Final = 65536
 """Bytes read of a note: about 600 steps of a plan. The rest is skipped, up to the last line."""
-_DRAFT_AT_MOST: Final = 60.0
+_MAX_DRAFT_AGE: Final = 60.0
 """Seconds that a hook may take to write its note; it normally takes milliseconds."""
 _LAST_LINE: Final = b"\nend\n"
 _SECONDS: Final = regex(r"\d{1,12}(?:\.\d{1,9})?", re.ASCII)
@@ -56,7 +56,7 @@ def remove_notes(host: Host, files: Iterable[str]) -> None:
     for name in files:
         with suppress(OSError):
             (host.path(FOLDER) / name).unlink()
-    long_ago = host.now().timestamp() - _DRAFT_AT_MOST
+    long_ago = host.now().timestamp() - _MAX_DRAFT_AGE
     for draft in host.path(FOLDER).glob("*.tmp"):
         with suppress(OSError):
             if draft.stat().st_mtime < long_ago:
@@ -65,8 +65,8 @@ def remove_notes(host: Host, files: Iterable[str]) -> None:
 
 def _text_of(path: Path) -> str:
     with path.open("rb") as file:
-        raw = file.read(_READ_AT_MOST)
-        if len(raw) == _READ_AT_MOST:
+        raw = file.read(_MAX_NOTE_BYTES)
+        if len(raw) == _MAX_NOTE_BYTES:
             file.seek(-len(_LAST_LINE), os.SEEK_END)
             raw = raw[: raw.rfind(b"\n")] + (_LAST_LINE if file.read() == _LAST_LINE else b"\n")
     return raw.decode("utf-8", errors="replace")

@@ -14,7 +14,7 @@ from trialboot.host.door import Host
 from trialboot.host.processes import running, short
 from trialboot.host.systemd import unit_property
 
-_MOST_LINES = 3
+_MAX_LINES = 3
 
 
 def read_units(host: Host, names: Sequence[str]) -> tuple[Unit, ...] | Unknown:
@@ -49,7 +49,7 @@ def read_refusals(host: Host, names: Sequence[str], signs: Any) -> tuple[str, ..
         except HostError:
             continue
         lines += [line.strip() for line in log.splitlines() if signs.search(line)]
-    return tuple(dict.fromkeys(reversed(lines)))[:_MOST_LINES]
+    return tuple(dict.fromkeys(reversed(lines)))[:_MAX_LINES]
 
 
 def read_processes(host: Host, names: Sequence[str]) -> tuple[Process, ...] | Unknown:

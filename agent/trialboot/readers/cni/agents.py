@@ -86,7 +86,7 @@ class _Agents:
         """Return the age of a container's oldest process, whatever its name; 0 if it has none."""
         containers: dict[int, Container] = {}
 
-        def is_in_it(pid: int) -> bool:
+        def is_in_container(pid: int) -> bool:
             place = read_place(self._host, pid)
             if place is None or place.pod != pod.uid:
                 return False
@@ -94,7 +94,7 @@ class _Agents:
             return containers[pid].name == name
 
         with suppress(HostError):
-            processes = matching(self._host, is_in_it)
+            processes = matching(self._host, is_in_container)
             if processes:
                 oldest = max(processes, key=lambda process: process.age)
                 return oldest.age, containers[oldest.pid]

@@ -30,11 +30,11 @@ _FOLDERS: Final = (
     "/etc/kubernetes/cni/net.d",
     "/etc/cni/net.d",
 )
-_PASSES_OVER: Final = ("/run/crio/crio.sock", "/run/cri-dockerd.sock")
+_SKIPPING_RUNTIMES: Final = ("/run/crio/crio.sock", "/run/cri-dockerd.sock")
 """Sockets of the runtimes that skip a broken file; they exist once it has run in this boot."""
 _ENDINGS: Final = (".conf", ".conflist", ".json")
-_MOST_FILES: Final = 10_000
-_LARGEST: Final = 1 << 20
+_MAX_FILES: Final = 10_000
+_MAX_BYTES: Final = 1 << 20
 _MULTUS: Final = frozenset({"multus", "multus-shim"})
 _MULTUS_FOLDER: Final = "/etc/cni/multus/net.d"
 _IN_POD: Final = "/host"
@@ -94,8 +94,8 @@ def _read_folder(host: Host, folder: str) -> CniConfiguration | Unknown | None:
     except OSError as error:
         return Unknown(f"{printable(folder)}: {error.strerror}")
     first = _read_file(host, folder, names[0]) if names else None
-    passes_over = any(host.path(socket).exists() for socket in _PASSES_OVER)
-    if not isinstance(first, Unknown) or not passes_over:
+    skips_broken = any(host.path(socket).exists() for socket in _SKIPPING_RUNTIMES)
+    if not isinstance(first, Unknown) or not skips_broken:
         return first
     others = (_read_file(host, folder, name) for name in names[1:])
     return next((found for found in others if not isinstance(found, Unknown)), first)
@@ -104,7 +104,7 @@ def _read_folder(host: Host, folder: str) -> CniConfiguration | Unknown | None:
 def _read_file(host: Host, folder: str, name: str) -> CniConfiguration | Unknown:
     path = f"{folder}/{name}"
     try:
-        raw = read_whole(str(host.path(path)), _LARGEST)
+        raw = read_whole(str(host.path(path)), _MAX_BYTES)
     except OSError as error:
         return Unknown(f"{printable(path)}: {error.strerror}")
     found = parse_configuration(path, raw)
@@ -131,7 +131,7 @@ def _read_delegate(host: Host, folder: str, multus: Mapping[str, Any]) -> CniCon
     folders = (own if isinstance(own, str) else _MULTUS_FOLDER, folder)
     for path in _paths(host, wanted, folder) if by_path else _paths_in(host, *folders):
         with suppress(OSError, ValueError, RecursionError):
-            raw = read_whole(str(host.path(path)), _LARGEST)
+            raw = read_whole(str(host.path(path)), _MAX_BYTES)
             found = parse_configuration(path, raw)
             if isinstance(found, Unknown) or not _MULTUS.isdisjoint(found.plugins):
                 continue
@@ -172,7 +172,7 @@ def _files(host: Host, folder: str) -> list[str]:
     with entries:
         names = (
             entry.name
-            for entry in islice(entries, _MOST_FILES)
+            for entry in islice(entries, _MAX_FILES)
             if entry.name.endswith(_ENDINGS) and not entry.is_dir(follow_symlinks=False)
         )
         return sorted(names, key=os.fsencode)

@@ -33,7 +33,7 @@ _IMAGES: Final = (
 )
 _NAME: Final = regex(r"[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?")
 """A container's name that Kubernetes allows (RFC 1123); it is never a path."""
-_LARGEST: Final = 1 << 20
+_MAX_BYTES: Final = 1 << 20
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -81,7 +81,7 @@ def read_container(host: Host, identity: str) -> Container:
     for specification in _SPECIFICATIONS if identity else ():
         with suppress(OSError):
             path = str(host.path(specification.format(identity)))
-            return parse_container(read_whole(path, _LARGEST))
+            return parse_container(read_whole(path, _MAX_BYTES))
     return Container()
 
 

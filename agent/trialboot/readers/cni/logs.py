@@ -16,12 +16,12 @@ from trialboot.host.door import Host
 from trialboot.host.reading import printable, read_tail
 from trialboot.readers.cni.pods import Log, ThisBoot
 
-_MOST_LINES: Final = 3
+_MAX_LINES: Final = 3
 _NEWEST: Final = 2
 _TAIL: Final = 256 << 10
 _DOCKER: Final = regex(r"(?:/(?!\.\.?/)[^/]+)+/containers/([0-9a-f]{64})/\1-json\.log")
 _CRI: Final = regex(r"(\S+) std(?:out|err) \S+ (.*)")
-_MOMENT: Final = regex(
+_TIMESTAMP: Final = regex(
     r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.\d+)?(?:Z|([-+]\d\d:\d\d))", re.ASCII
 )
 
@@ -32,13 +32,13 @@ def read_log_refusals(host: Host, logs: Sequence[Log], boot: ThisBoot) -> tuple[
     for log in [log for log in reversed(logs) if log.this_boot][:_NEWEST]:
         with suppress(OSError):
             lines += parse_refusals(_tail(host, log.path).decode(errors="replace"), boot)
-    return tuple(dict.fromkeys(lines))[:_MOST_LINES]
+    return tuple(dict.fromkeys(lines))[:_MAX_LINES]
 
 
 def parse_refusals(text: str, boot: ThisBoot) -> list[str]:
     """Return the matching lines of this boot, the newest first, without the runtime's prefix."""
     entries = [_parse_line(line) for line in text.splitlines() if REFUSAL.search(line)]
-    return [printable(words) for at, words in reversed(entries) if at is None or at >= boot.began]
+    return [printable(line) for at, line in reversed(entries) if at is None or at >= boot.began]
 
 
 def read_splats(host: Host) -> tuple[str, ...]:
@@ -53,7 +53,7 @@ def read_splats(host: Host) -> tuple[str, ...]:
     except HostError:
         return ()
     lines = [printable(line) for line in log.splitlines() if SPLAT.search(line)]
-    return tuple(dict.fromkeys(reversed(lines)))[:_MOST_LINES]
+    return tuple(dict.fromkeys(reversed(lines)))[:_MAX_LINES]
 
 
 def _tail(host: Host, path: str) -> bytes:
@@ -83,7 +83,7 @@ def _parse_line(line: str) -> tuple[float | None, str]:
 
 
 def _unix_seconds(text: str) -> float | None:
-    parts = _MOMENT.fullmatch(text)
+    parts = _TIMESTAMP.fullmatch(text)
     with suppress(ValueError, OverflowError):
         if parts:
             return datetime.fromisoformat(f"{parts[1]}{parts[2] or '+00:00'}").timestamp()

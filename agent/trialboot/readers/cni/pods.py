@@ -19,7 +19,7 @@ from trialboot.host.door import Host
 from trialboot.host.reading import read_whole
 
 _LOGS: Final = "/var/log/pods"
-_BOUND: Final = (
+_POD_FOLDERS: Final = (
     "/var/lib/kubelet/pods",
     "/var/lib/k0s/kubelet/pods",
     "/var/snap/microk8s/common/var/lib/kubelet/pods",
@@ -30,10 +30,10 @@ _IN_HOST_NETWORK: Final = b"# Kubernetes-managed hosts file (host network)."
 pkg/kubelet/kubelet_pods.go)."""
 _FOLDER: Final = regex(r"([-a-z0-9]+)_[-.a-z0-9]+_([-0-9a-f]{32,36})")
 _LOG: Final = regex(r"(\d{1,9})\.log")
-_MOST_PODS: Final = 4096
-_MOST_LOGS: Final = 1000
-_MOST_STARTS: Final = 10_000
-_LARGEST_HOSTS: Final = 1 << 20
+_MAX_PODS: Final = 4096
+_MAX_LOGS: Final = 1000
+_MAX_STARTS: Final = 10_000
+_MAX_HOSTS_BYTES: Final = 1 << 20
 _SLACK: Final = 30.0
 """Seconds that may pass between reading the clock and reading a file."""
 
@@ -85,7 +85,7 @@ def read_pods(host: Host) -> dict[str, LoggedPod]:
     """Return the pods that have logs, by their UID; empty if the folder cannot be read."""
     root = os.fspath(host.path(_LOGS))
     pods = {}
-    for name in _folders(root, _MOST_PODS):
+    for name in _folders(root, _MAX_PODS):
         parts = _FOLDER.fullmatch(name)
         if parts:
             pods[parts[2]] = LoggedPod(namespace=parts[1], uid=parts[2], folder=f"{root}/{name}")
@@ -98,8 +98,8 @@ def read_bound_pods(host: Host) -> int | Unknown:
     The API server is not asked. A pod that has not started yet has no /etc/hosts, and counts.
     If no pod with logs has a folder, the kubelet keeps its folders elsewhere.
     """
-    roots = [root for root in _BOUND if host.path(root).is_dir()]
-    folders = {uid: root for root in roots for uid in _folders(str(host.path(root)), _MOST_PODS)}
+    roots = [root for root in _POD_FOLDERS if host.path(root).is_dir()]
+    folders = {uid: root for root in roots for uid in _folders(str(host.path(root)), _MAX_PODS)}
     with_logs = read_pods(host).keys()
     if not roots or (with_logs and with_logs.isdisjoint(folders)):
         return Unknown("the kubelet's folders of pods were not found")
@@ -108,7 +108,7 @@ def read_bound_pods(host: Host) -> int | Unknown:
 
 def _is_in_host_network(host: Host, folder: str) -> bool:
     try:
-        hosts = read_whole(str(host.path(f"{folder}/etc-hosts")), _LARGEST_HOSTS)
+        hosts = read_whole(str(host.path(f"{folder}/etc-hosts")), _MAX_HOSTS_BYTES)
     except OSError:
         return False
     return hosts.startswith(_IN_HOST_NETWORK)
@@ -116,7 +116,7 @@ def _is_in_host_network(host: Host, folder: str) -> bool:
 
 def read_containers(pod: LoggedPod) -> list[str]:
     """Return the names of the containers of a pod that have logs."""
-    return _folders(pod.folder, _MOST_LOGS)
+    return _folders(pod.folder, _MAX_LOGS)
 
 
 def read_logs(pod: LoggedPod, container: str, boot: ThisBoot) -> tuple[Log, ...]:
@@ -127,7 +127,7 @@ def read_logs(pod: LoggedPod, container: str, boot: ThisBoot) -> tuple[Log, ...]
     """
     folder = f"{pod.folder}/{container}"
     logs = []
-    for name, changed in _changes(folder, _MOST_LOGS):
+    for name, changed in _mtimes(folder, _MAX_LOGS):
         number = _LOG.fullmatch(name)
         if number:
             path = f"{folder}/{name}"
@@ -137,11 +137,11 @@ def read_logs(pod: LoggedPod, container: str, boot: ThisBoot) -> tuple[Log, ...]
 
 def read_starts(host: Host, pod: LoggedPod, container: str, boot: ThisBoot) -> int | None:
     """Count the starts of a container in this boot; None if the kubelet's files do not show it."""
-    for root in _BOUND:
+    for root in _POD_FOLDERS:
         folder = os.fspath(host.path(f"{root}/{pod.uid}/containers/{container}"))
-        changes = [changed for _, changed in _changes(folder, _MOST_STARTS)]
+        changes = [changed for _, changed in _mtimes(folder, _MAX_STARTS)]
         if changes:
-            return sum(map(boot.includes, changes)) if len(changes) < _MOST_STARTS else None
+            return sum(map(boot.includes, changes)) if len(changes) < _MAX_STARTS else None
     return None
 
 
@@ -169,7 +169,7 @@ def _folders(folder: str, most: int) -> list[str]:
         return []
 
 
-def _changes(folder: str, most: int) -> list[tuple[str, float]]:
+def _mtimes(folder: str, most: int) -> list[tuple[str, float]]:
     """Return name and mtime of each entry of a folder; links are not followed."""
     changes = []
     try:

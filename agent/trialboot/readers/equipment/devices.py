@@ -27,8 +27,8 @@ _NVIDIA: Final = "/proc/driver/nvidia/gpus"
 _CARD: Final = regex(r"card\d+", re.ASCII)
 _MICROCODE: Final = regex(r"^microcode[ \t]*:[ \t]*(\w+)[ \t]*$", re.ASCII | re.MULTILINE)
 _NVIDIA_LINE: Final = regex(r"^(Model|Video BIOS|GPU Firmware):(.*)$", re.MULTILINE)
-_LONGEST: Final = 200
-_NOTHING: Final = regex(r"(?:0x)?0*|N/A|\?[?.]*", re.IGNORECASE)
+_MAX_LENGTH: Final = 200
+_NO_VERSION: Final = regex(r"(?:0x)?0*|N/A|\?[?.]*", re.IGNORECASE)
 """The version of a device that has none: zeros, N/A, or `??.??.??.??.??`."""
 
 
@@ -79,7 +79,7 @@ def parse_nvidia(text: str) -> dict[str, str]:
     Values that the driver does not know (`N/A`, `??`) are left out.
     """
     rows = {key: _plain(value) for key, value in _NVIDIA_LINE.findall(text)}
-    return {key: value for key, value in rows.items() if not _NOTHING.fullmatch(value)}
+    return {key: value for key, value in rows.items() if not _NO_VERSION.fullmatch(value)}
 
 
 def _bios(files: _Files) -> Iterator[Device]:
@@ -114,7 +114,7 @@ def _amdgpu(files: _Files) -> Iterator[Device]:
             name = file.removesuffix("_fw_version")
             parts[name] = files.line(f"{device}/fw_version/{file}")
         for part, running in parts.items():
-            if not _NOTHING.fullmatch(running):
+            if not _NO_VERSION.fullmatch(running):
                 yield Device(kind="gpu", name=f"{card} {part}", running=running)
 
 
@@ -129,6 +129,6 @@ def _nvidia(files: _Files) -> Iterator[Device]:
 
 
 def _plain(text: str) -> str:
-    """Return a text that is safe to show: on one line, printable, and cut to `_LONGEST`."""
-    words = " ".join(text.split())[:_LONGEST]
+    """Return a text that is safe to show: on one line, printable, and cut to `_MAX_LENGTH`."""
+    words = " ".join(text.split())[:_MAX_LENGTH]
     return "".join(letter if letter.isprintable() else "?" for letter in words)

@@ -26,10 +26,10 @@ _FOLDER: Final = "/sys/class/net"
 _SIOCETHTOOL: Final = 0x8946
 _GDRVINFO: Final = 3
 _LENGTH: Final = 196
-_WORD: Final = 32
+_SIZE: Final = 32
 """`struct ethtool_drvinfo` (linux/ethtool.h): u32 cmd, then 32-byte strings; 196 bytes in all."""
 
-_SILENT: Final = frozenset({errno.EOPNOTSUPP, errno.ENODEV})
+_NO_DRIVER: Final = frozenset({errno.EOPNOTSUPP, errno.ENODEV})
 """Errors of an interface without a driver (lo), or of one removed since it was listed."""
 
 _UP: Final = 0x1
@@ -83,7 +83,7 @@ def read_interfaces(host: Host, *, ask: AskDriver = ask_driver) -> tuple[Interfa
 
 def parse_driver_info(raw: bytes) -> tuple[str, str, str]:
     """Return driver, firmware and bus in a `struct ethtool_drvinfo`, each empty where not set."""
-    driver, _, firmware, bus = (_word(raw[at : at + _WORD]) for at in range(4, 4 * _WORD, _WORD))
+    driver, _, firmware, bus = (_text(raw[at : at + _SIZE]) for at in range(4, 4 * _SIZE, _SIZE))
     return driver, firmware, bus
 
 
@@ -102,7 +102,7 @@ def _interface(host: Host, name: str, default_route: bool, ask: AskDriver) -> In
     try:
         driver, firmware, bus = parse_driver_info(ask(name))
     except OSError as error:
-        if error.errno not in _SILENT:
+        if error.errno not in _NO_DRIVER:
             raise HostError(f"driver of {name}: {error.strerror}") from error
         driver = firmware = bus = ""
     device = host.path(f"{_FOLDER}/{name}/device")
@@ -137,7 +137,7 @@ def _with_lower_links(host: Host, links: Iterable[str]) -> set[str]:
     return needed
 
 
-def _word(raw: bytes) -> str:
+def _text(raw: bytes) -> str:
     text = raw.partition(b"\0")[0].decode(errors="replace")
     word = "".join(letter for letter in text if letter.isprintable()).strip()
     return "" if word == "N/A" else word

@@ -42,7 +42,7 @@ _ROUTE_ATTRIBUTES: Final = frozenset(
     {RTA_DST, RTA_OIF, RTA_GATEWAY, RTA_MULTIPATH, RTA_TABLE, RTA_VIA, RTA_ENCAP}
 )
 """Attributes of a route that have a field of their own, or belong to another one."""
-_PASSING: Final = frozenset(
+_VOLATILE: Final = frozenset(
     {RTA_IIF, RTA_PRIORITY, RTA_PREFSRC, RTA_CACHEINFO, RTA_PREF, RTA_EXPIRES, RTA_UID, RTA_NH_ID}
 )
 """Attributes that a healthy reboot may change: the order of routes, the node's own address, ages
@@ -58,7 +58,7 @@ _RULE_ATTRIBUTES: Final = frozenset({
     FRA_PROTOCOL,
 })  # fmt: skip
 """Attributes of a rule that have a field of their own, its order, and its creator."""
-_RULE_WORDS: Final = {
+_RULE_EXTRAS: Final = {
     12: ("tun_id", ">Q"), 13: ("suppress_ifgroup", "=I"), 14: ("suppress_prefixlength", "=I"),
     19: ("l3mdev", "=B"), 20: ("uidrange", "=II"), 22: ("ipproto", "=B"), 23: ("sport", "=HH"),
     24: ("dport", "=HH"), 28: ("sport_mask", "=H"), 29: ("dport_mask", "=H"),
@@ -100,7 +100,7 @@ def parse_route(
             gateway=_gateway(family, hop),
             protocol=protocol,
             kind=_ROUTE_KINDS.get(kind) or f"type {kind}",
-            more=shared + _route_words({**attributes, **hop}),
+            more=shared + _route_extras({**attributes, **hop}),
             expires=bool(lifetime),
         )
         for index, hop in _hops(attributes, objects)
@@ -108,10 +108,10 @@ def parse_route(
     )
 
 
-def _route_words(attributes: netlink.Attributes) -> tuple[str, ...]:
+def _route_extras(attributes: netlink.Attributes) -> tuple[str, ...]:
     """Return a route's attributes that have no field, in the syntax of ip-route(8)."""
     words = []
-    for kind in sorted(attributes.keys() - _ROUTE_ATTRIBUTES - _PASSING):
+    for kind in sorted(attributes.keys() - _ROUTE_ATTRIBUTES - _VOLATILE):
         value = attributes[kind]
         if kind == RTA_METRICS:  # all but the MTU only tune performance
             mtu = netlink.number_in(netlink.parse_attributes(value), RTAX_MTU)
@@ -144,20 +144,20 @@ def parse_rule(body: bytes, _names: Names) -> tuple[Rule, ...]:
         input_link=netlink.text(attributes.get(FRA_IIFNAME, b"")),
         table=netlink.number_in(attributes, FRA_TABLE, table),
         action=f"{name} {netlink.number_in(attributes, FRA_GOTO)}" if name == "goto" else name,
-        more=inverted + served + _rule_words(attributes),
+        more=inverted + served + _rule_extras(attributes),
     )
     return (rule,)
 
 
-def _rule_words(attributes: netlink.Attributes) -> tuple[str, ...]:
+def _rule_extras(attributes: netlink.Attributes) -> tuple[str, ...]:
     """Return a rule's attributes that have no field, in the syntax of ip-rule(8)."""
     words = []
     for kind in sorted(attributes.keys() - _RULE_ATTRIBUTES):
         value = attributes[kind]
         if kind == FRA_OIFNAME:
             words.append(f"oif {netlink.text(value)}")
-        elif kind in _RULE_WORDS:
-            name, layout = _RULE_WORDS[kind]
+        elif kind in _RULE_EXTRAS:
+            name, layout = _RULE_EXTRAS[kind]
             words.append(f"{name} {'-'.join(map(str, netlink.unpack(layout, value)))}")
         else:
             words.append(f"attribute {kind} {value.hex()}")
