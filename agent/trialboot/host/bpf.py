@@ -134,10 +134,8 @@ def open_object(syscall: Syscall, kind: ObjectKind, id_: int) -> int | None:
     attributes = ctypes.create_string_buffer(struct.pack("=III", id_, 0, 0), 12)
     try:
         return syscall(kind.open, attributes)
-    except FileNotFoundError:
-        return None
-    except BlockingIOError:
-        # A link that is not ready: «pretend it doesn't exist yet» (bpf_link_by_id, syscall.c).
+    except (FileNotFoundError, BlockingIOError):
+        # EAGAIN: a link is not ready, «pretend it doesn't exist yet» (bpf_link_by_id, syscall.c).
         return None
 
 

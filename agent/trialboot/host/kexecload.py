@@ -14,6 +14,7 @@ from typing import BinaryIO, Final
 
 from trialboot.core.architecture import KEXEC_FILE_LOAD
 from trialboot.host.clibrary import LIBC, checked
+from trialboot.host.files import opened
 
 _SYSCALL: Final = LIBC["syscall"]
 _SYSCALL.restype = ctypes.c_long
@@ -28,8 +29,7 @@ _NO_INITRAMFS: Final = 0x4
 def stage(kernel: Path, initrds: Sequence[Path], command_line: str) -> None:
     """Load a kernel into memory, with its initrds concatenated. Raises `OSError`."""
     with ExitStack() as files:
-        image = os.open(kernel, os.O_RDONLY | os.O_CLOEXEC)
-        files.callback(os.close, image)
+        image = files.enter_context(opened(kernel))
         if not initrds:
             _load(image, -1, command_line, _NO_INITRAMFS)
             return

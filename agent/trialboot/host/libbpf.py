@@ -27,7 +27,7 @@ from trialboot.host.iproute2loader import ENTRIES, TABLES, Kind, load_object
 
 LIBRARIES: Final = ("libbpf.so.1", "libbpf.so.0")
 
-_TYPES: Final = (("xdp", 6), ("tc", 3), ("tcx", 3), ("classifier", 3))
+_TYPES: Final = {"xdp": 6, "tc": 3, "tcx": 3, "classifier": 3}
 """BPF_PROG_TYPE_* by section name (up to the first `/`), for names that some libbpf lacks."""
 _SCHED_CLS: Final = 3
 _CGROUP: Final = "cgroup/"  # Cilium left it out of the names of its sections up to 1.10
@@ -54,16 +54,14 @@ _FUNCTIONS: Final = {
     "bpf_program__set_autoload": (_INT, (_POINTER, ctypes.c_bool)),
     "bpf_map__set_pin_path": (_INT, (_POINTER, _TEXT)),
     "libbpf_prog_type_by_name": (_INT, (_TEXT, _POINTER, _POINTER)),
+    "bpf_map__type": (_INT, (_POINTER,)),
+    "bpf_map__max_entries": (ctypes.c_uint32, (_POINTER,)),
+    "bpf_map__set_max_entries": (_INT, (_POINTER, ctypes.c_uint32)),
 }
 # Newer and older name of a function, each with the position of the object among its arguments.
 _RENAMED: Final = {
     "programs": (("bpf_object__next_program", 0), ("bpf_program__next", 1)),
     "maps": (("bpf_object__next_map", 0), ("bpf_map__next", 1)),
-}
-_SIZES: Final = {
-    "bpf_map__type": (_INT, (_POINTER,)),
-    "bpf_map__max_entries": (ctypes.c_uint32, (_POINTER,)),
-    "bpf_map__set_max_entries": (_INT, (_POINTER, ctypes.c_uint32)),
 }
 _NAMES: Final = {os.strerror(number): name for number, name in errno.errorcode.items()} | {
     "Unknown error 524": "ENOTSUPP"  # a kernel-internal errno that the verifier returns
@@ -81,7 +79,7 @@ def find_library(names: tuple[str, ...] = LIBRARIES) -> ctypes.CDLL | Unknown:
     why = []
     for name in names:
         try:
-            return bind(name, _FUNCTIONS | _SIZES)
+            return bind(name, _FUNCTIONS)
         except HostError as error:  # noqa: PERF203  only two names
             why.append(str(error))
     return Unknown("; ".join(why))
@@ -161,7 +159,7 @@ def _prepare(library: ctypes.CDLL, object_: int, name: str, log_level: int) -> s
             library.bpf_program__set_log_level(_POINTER(program), log_level)
         if not library.bpf_program__get_type(program):
             section = library.bpf_program__section_name(program).decode(errors="replace")
-            kind = dict(_TYPES).get(section.partition("/")[0])
+            kind = _TYPES.get(section.partition("/")[0])
             if kind is None:
                 return f"programs of section «{section}» are not known"
             # The tail calls of an XDP program are in `tc/` sections in some versions.

@@ -13,6 +13,7 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError
 
 SEARCH_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+_ENVIRONMENT: Final = {"PATH": SEARCH_PATH, "LC_ALL": "C.UTF-8", "HOME": "/root"}
 
 
 def run_command(argv: Sequence[str], *, timeout: float = 120.0) -> str:
@@ -23,11 +24,10 @@ def run_command(argv: Sequence[str], *, timeout: float = 120.0) -> str:
     """
     import subprocess  # noqa: PLC0415  saves 0.3 MiB in the daemon, which runs nothing
 
-    environment = {"PATH": SEARCH_PATH, "LC_ALL": "C.UTF-8", "HOME": "/root"}
     try:
         done = subprocess.run(
             list(argv),
-            env=environment,
+            env=_ENVIRONMENT,
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,
@@ -97,7 +97,7 @@ def _start(argv: Sequence[str], environment: Mapping[str, str]) -> Any:
     try:
         return subprocess.Popen(
             list(argv),
-            env={"PATH": SEARCH_PATH, "LC_ALL": "C.UTF-8", "HOME": "/root", **environment},
+            env={**_ENVIRONMENT, **environment},
             cwd="/",
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,

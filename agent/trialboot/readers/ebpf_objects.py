@@ -96,4 +96,5 @@ def _entries(folder: Path) -> Iterator[tuple[str, bool]]:
             for entry in entries:
                 is_folder = entry.is_dir(follow_symlinks=False)
                 yield entry.path, is_folder
-                waiting += [entry.path] * is_folder
+                if is_folder:
+                    waiting.append(entry.path)
