@@ -30,7 +30,8 @@ def run_command(argv: Sequence[str], *, timeout: float = 120.0) -> str:
             env=_ENVIRONMENT,
             stdin=subprocess.DEVNULL,
             capture_output=True,
-            text=True,
+            encoding="utf-8",
+            errors="replace",  # logs, rule comments and disk labels may hold any bytes
             timeout=timeout,
             check=True,
         )

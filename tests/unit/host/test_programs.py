@@ -14,6 +14,12 @@ def test_a_command_gives_its_output() -> None:
     assert run_command(["printf", "a b\\n"]) == "a b\n"
 
 
+def test_output_that_is_not_utf_8_is_read_all_the_same() -> None:
+    assert run_command(["printf", "caf\\351"]) == "caf\N{REPLACEMENT CHARACTER}"
+    with pytest.raises(HostError, match=r"with 3: caf\N{REPLACEMENT CHARACTER}$"):
+        run_command(["sh", "-c", "printf 'caf\\351' >&2; exit 3"])
+
+
 def test_a_failing_command_is_told_as_typed_with_its_last_words() -> None:
     with pytest.raises(HostError) as error:
         run_command(["sh", "-c", "echo out; echo first >&2; echo last >&2; exit 3"])
