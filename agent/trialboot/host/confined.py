@@ -71,6 +71,8 @@ def _run_child(
     try:
         _confine(parent, *limits)
         answer = _GOOD + function()
+        if len(answer) > _MAX_ANSWER:
+            answer = _BAD + b"its result is too large"
     except MemoryError:
         answer = _BAD + b"the memory it may have was not enough"
     except BaseException as error:  # noqa: BLE001  the child must exit here after any error

@@ -27,6 +27,8 @@ def watch_folders(folders: Mapping[Path, int]) -> int:
         for folder, mask in folders.items()
     ]
     if not watched or not any(watched):
-        names = ", ".join(map(str, folders))
-        raise HostError(f"{names} cannot be watched: {os.strerror(ctypes.get_errno())}")
+        names, why = ", ".join(map(str, folders)), os.strerror(ctypes.get_errno())
+        if descriptor >= 0:
+            os.close(descriptor)
+        raise HostError(f"{names} cannot be watched: {why}")
     return int(descriptor)

@@ -47,7 +47,9 @@ def repair(host: Host, path: str, kind: type[_T], *, from_older: bool = False) -
     source = next(_readable(host, path, kind, from_older=from_older), None)
     if source is None:
         return ""
-    content, is_copy = source.read_bytes(), source == host.path(records.copy_of(path))
+    with errors_as(StoreError):
+        content = source.read_bytes()
+    is_copy = source == host.path(records.copy_of(path))
     text = f"{path} was gone"
     if isinstance(found, Unknown):
         text = f"{found.why}; it was set aside as {records.set_aside(host, path)}"
@@ -63,7 +65,8 @@ def repair(host: Host, path: str, kind: type[_T], *, from_older: bool = False) -
 
 def _renew_copy(host: Host, path: str) -> None:
     """Bring the copy of an intact record up to date: an older release writes no copies."""
-    content = host.path(path).read_bytes()
+    with errors_as(StoreError):
+        content = host.path(path).read_bytes()
     try:
         is_same = host.path(records.copy_of(path)).read_bytes() == content
     except OSError:  # the copy is missing, or its disk has errors

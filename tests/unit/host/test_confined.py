@@ -55,6 +55,7 @@ def _grow() -> bytes:
         (_leave, 20, "it ended without a word"),
         (_sleep, 0.2, "it took more than 0 s"),
         (_grow, 20, "the memory it may have was not enough"),
+        (lambda: bytes(3 << 20), 20, "its result is too large"),
     ],
 )
 def test_how_it_ended_is_told(function: confined.Function, seconds: float, why: str) -> None:

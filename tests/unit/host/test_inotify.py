@@ -29,5 +29,7 @@ def test_a_watched_folder_tells_of_what_is_renamed_into_it(tmp_path: Path) -> No
 
 
 def test_a_folder_that_is_not_there_cannot_be_watched(tmp_path: Path) -> None:
+    descriptors = set(Path("/proc/self/fd").iterdir())
     with pytest.raises(HostError, match="gone cannot be watched: No such file or directory"):
         watch_folders({tmp_path / "gone": IN_MOVED_TO})
+    assert set(Path("/proc/self/fd").iterdir()) == descriptors

@@ -80,7 +80,7 @@ def _joined(types: tuple[str, ...], delegates: Iterable[str]) -> tuple[str, ...]
 def _delegates_in(plugin: Mapping[str, Any]) -> Iterator[str]:
     """Yield the types of the delegates in Multus' configuration, if it uses them."""
     delegates = plugin.get("delegates")
-    if plugin["type"] not in _MULTUS or plugin.get("clusterNetwork"):
+    if _plugin_type(plugin) not in _MULTUS or plugin.get("clusterNetwork"):
         return
     for delegate in delegates if isinstance(delegates, list) else ():
         with suppress(KeyError, TypeError):
@@ -110,7 +110,7 @@ def _read_file(host: Host, folder: str, name: str) -> CniConfiguration | Unknown
     found = parse_configuration(path, raw)
     if isinstance(found, Unknown) or _MULTUS.isdisjoint(found.plugins):
         return found
-    multus = next(plugin for plugin in _plugins(path, raw) if plugin["type"] in _MULTUS)
+    multus = next(plugin for plugin in _plugins(path, raw) if _plugin_type(plugin) in _MULTUS)
     delegate = _read_delegate(host, folder, multus)
     if delegate is None:
         return found

@@ -147,6 +147,11 @@ def test_the_delegates_that_multus_holds_follow_it(
     assert plugins(tmp_path) == ("multus", *types)
 
 
+def test_a_blank_after_the_type_of_multus_is_ignored(tmp_path: Path) -> None:
+    multus(tmp_path, type="multus ", delegates=[{"type": "calico"}])
+    assert plugins(tmp_path) == ("multus", "calico")
+
+
 def test_only_multus_has_delegates(tmp_path: Path) -> None:
     content = b'{"type": "bridge", "delegates": [{"type": "calico"}], "clusterNetwork": "k8s"}'
     write(tmp_path, f"{FOLDER}/00-bridge.conf", content)
