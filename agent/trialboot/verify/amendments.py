@@ -1,6 +1,6 @@
 """Reads the operator's amendments of the contract, `/etc/trialboot/contract.toml`.
 
-They are not in the configuration file: the daemon reads that, but has no use for these.
+They are not in the configuration file, because the daemon reads that file and does not need them.
 """
 
 from typing import Final
@@ -20,9 +20,9 @@ _KIND: Final = regex(r"([A-Za-z ]+?) *: *")
 
 
 def read_amendments(host: Host) -> Amendments:
-    """Read the operator's amendments; none where there is no file.
+    """Read the operator's amendments; empty if there is no file.
 
-    Raises `ConfigError` that names the line which cannot be understood.
+    Raises `ConfigError`, naming the line that cannot be parsed.
     """
     with errors_as(ConfigError, PATH):
         raw = host.path(PATH).read_bytes() if host.exists(PATH) else b""
@@ -32,7 +32,7 @@ def read_amendments(host: Host) -> Amendments:
 
 
 def parse_amendments(document: Document) -> tuple[Amendments, list[Mistake]]:
-    """Return the amendments of a file, and its mistakes with the forms that are possible."""
+    """Return the amendments in a file, and its mistakes, which list the valid forms."""
     values, mistakes = read_settings(Amendments, document)
     for line in values.get("add", ()):
         if why := _against(_line(line)):

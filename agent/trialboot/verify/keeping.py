@@ -1,4 +1,4 @@
-"""Keeps the CNI's compiled programs for the load test, with what this kernel says to them."""
+"""Keeps the CNI's compiled programs for the load test, with their results on this kernel."""
 
 import hashlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -31,13 +31,13 @@ class _Found:
     object: CompiledObject
     digest: str
     only: frozenset[str] | None
-    """None where that cannot be told: then all of them count."""
+    """None if that cannot be determined; then all programs count."""
 
 
 def keep(host: Host, *, seconds: float, ask: Kernels = THIS_KERNEL) -> Manifest:
-    """Keep the objects that the next load test needs: it has little time for others.
+    """Keep only the objects that the next load test needs, because its time is limited.
 
-    To be called on a boot whose verdict is sound. Raises `HostError` and `StoreError`.
+    Call this on a boot whose verdict is sound. Raises `HostError` and `StoreError`.
     """
     running, loaded = read_running(host), tuple(ask.loaded())
     before = store.load(host, MANIFEST, Manifest)
@@ -75,7 +75,7 @@ def keep(host: Host, *, seconds: float, ask: Kernels = THIS_KERNEL) -> Manifest:
 
 
 def _line(found: _Found) -> str:
-    """Return what must stay the same, so that there is nothing to keep."""
+    """Return an object's line in the hash `Manifest.seen`, which detects changes."""
     return " ".join((found.object.name, found.digest, *sorted(found.only or ())))
 
 
@@ -90,7 +90,7 @@ def _find(
 ) -> Iterator[_Found]:
     """Yield the objects that are there, each with its programs in use.
 
-    While the agent compiles anew some are empty, cut short or gone: the kept copies stand in.
+    While the agent recompiles, some are empty, truncated or missing; the kept copies replace them.
     """
     used = {one.digest: frozenset(program.name for program in one.used) for one in known}
     for one in there:
@@ -111,7 +111,7 @@ def _find(
 
 
 def _whole(host: Host, one: CompiledObject, known: Sequence[KeptObject]) -> CompiledObject:
-    """Return an object, or the copy of its last whole version if there is one."""
+    """Return an object or, if it is incomplete, the kept copy of its last complete version."""
     if _names(one.content):
         return one
     for kept in known:
@@ -122,13 +122,13 @@ def _whole(host: Host, one: CompiledObject, known: Sequence[KeptObject]) -> Comp
 
 
 def _in_use(one: CompiledObject, loaded: Sequence[LoadedProgram]) -> frozenset[str] | None:
-    """Return which programs of an object are loaded; None where that cannot be told."""
+    """Return which programs of an object are loaded; None if that cannot be determined."""
     names = frozenset() if one.shipped else _names(one.content)
     return programs_in_use(one.name, names, loaded) if names else None
 
 
 def _names(content: bytes) -> frozenset[str]:
-    """Return the names of the programs in an object; none if it is not whole."""
+    """Return the names of the programs in an object; empty if it is incomplete."""
     try:
         return program_names(content)
     except ValueError:
@@ -139,7 +139,7 @@ def _file_name(path: str) -> str:
     return path.rpartition("/")[2]
 
 
-# --- what this kernel says to them ---------------------------------------------------------------
+# --- their results on this kernel ----------------------------------------------------------------
 
 
 def _keep_objects(
@@ -151,7 +151,7 @@ def _keep_objects(
 ) -> Iterator[KeptObject]:
     """Store each object that is in use, and load it, unless `controls` has its result already.
 
-    Those in an agent's image are told by their tags: they share the names of their programs.
+    Objects in an agent's image share program names, so their programs are identified by tag.
     """
     for one in found:
         if one.only is not None and not one.only:
@@ -172,7 +172,7 @@ def _keep_objects(
 
 
 def _known_result(before: KeptObject | None, only: frozenset[str]) -> Result | None:
-    """Return what this kernel has said to the same programs; None if it was not asked for all."""
+    """Return this kernel's earlier result for these programs; None if not all were tried."""
     if before is None or isinstance(before.control, Unknown):
         return None
     if isinstance(before.control, RefusedProgram):

@@ -33,7 +33,7 @@ def contracts(host: Host) -> tuple[Contract, ...] | Unknown | None:
 
 
 def newest_contract(host: Host) -> Contract | Unknown | None:
-    """Return the contract that boots are compared with; None where nothing was learned yet."""
+    """Return the contract that boots are compared with; None if nothing was learned yet."""
     kept = contracts(host)
     if isinstance(kept, Unknown):
         return kept
@@ -43,13 +43,13 @@ def newest_contract(host: Host) -> Contract | Unknown | None:
 def is_of_another_cni(
     contract: Contract | Unknown | None, cni: Cni, amendments: Amendments
 ) -> bool:
-    """Return whether a contract says nothing of the CNI that runs now, nor has what is pinned."""
+    """Return whether the contract's CNI has been replaced, and the operator has pinned nothing."""
     return isinstance(contract, Contract) and not amendments.pin and is_replaced(contract, cni)
 
 
 def repair_learned(host: Host) -> None:
-    """Write damaged records anew from their copies. Only the verify worker writes these."""
-    with suppress(StoreError):  # on a full disk the copies are read all the same
+    """Restore damaged records from their copies. Only the verify worker writes these records."""
+    with suppress(StoreError):  # on a full disk the copies are still read
         for text in (
             record_repair.repair(host, store.CONTRACTS, tuple[Contract, ...], from_older=True),
             record_repair.repair(host, store.REACHED, tuple[str, ...]),
@@ -66,7 +66,7 @@ def repair_learned(host: Host) -> None:
 def learn_from(host: Host, judgement: Judgement, seen: Observation) -> Contract | Unknown:
     """Renew and store the contract from a sound boot; Unknown if there is nothing to learn from.
 
-    The node must not be known as not Ready, and its CNI must have run for a while.
+    The node must not be reported as NotReady, and its CNI must have run for a while.
     """
     fresh = _learned(host, judgement, seen)
     if isinstance(fresh, Unknown):
@@ -103,7 +103,7 @@ def _learned(host: Host, judgement: Judgement, seen: Observation) -> Contract | 
 
 
 def _why_nothing(host: Host, judgement: Judgement) -> str:
-    """Return why a boot is no model, by its verdict or by the cluster; empty if it is one."""
+    """Return why the verdict or the cluster rules out learning from this boot; otherwise ""."""
     if judgement.verdict.outcome is not Outcome.SOUND:
         return f"the verdict is {judgement.verdict.outcome}"
     delivered = store.load_delivered(host)
@@ -114,7 +114,7 @@ def _why_nothing(host: Host, judgement: Judgement) -> str:
 
 
 def remember_unlearned(host: Host, learned: Contract | Unknown, seen: Observation) -> None:
-    """Store why nothing was learned from a sample: until something is, no change is tried."""
+    """Store why nothing was learned from a sample. No change is tried without a contract."""
     if isinstance(learned, Unknown) and has_pod_network(seen.cni):
         store.save(host, store.UNLEARNED, unlearned_of(learned.why, seen.cni, host.now()))
     else:

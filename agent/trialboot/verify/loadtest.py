@@ -41,7 +41,7 @@ RESULT: Final = f"{store.RUN}/load-test.json"
 
 Result: TypeAlias = Accepted | RefusedProgram | Unknown
 Load: TypeAlias = Callable[[bytes, str, frozenset[str]], Result]
-"""Loads an object of this name, or only some of its programs."""
+"""Loads an object (content, name), or only the named programs of it."""
 
 _EACH_SECONDS: Final = 20.0
 _MEMORY: Final = 2 << 30  # address space of the process that loads
@@ -72,7 +72,7 @@ def load_confined(
 ) -> Result:
     """Load an object, or `only` some of its programs, in a child process.
 
-    Unknown if that dies or takes too long.
+    Returns Unknown if the child dies or takes too long.
     """
     library = libbpf.find_library()
 
@@ -147,7 +147,7 @@ def with_limits(host: Host, until: float, load: Load) -> Load:
 
 
 def _available_memory(host: Host) -> int:
-    """Return MemAvailable in MiB; 0 where it cannot be read."""
+    """Return MemAvailable in MiB; 0 if it cannot be read."""
     try:
         match = _MEM_AVAILABLE.search(host.read_text("/proc/meminfo"))
     except HostError:

@@ -15,8 +15,8 @@ from trialboot.writers import store
 RECORD: Final = f"{store.RUN}/operator-checks.json"
 MOST_CHECKS: Final = 64
 MOST_SECONDS: Final = 240.0
-"""All checks together: their service has a minute more (TimeoutStartSec=)."""
-_MOST_OUTPUT: Final = 4096  # bytes of each
+"""The time limit for all checks together. Their service has a minute more (TimeoutStartSec=)."""
+_MOST_OUTPUT: Final = 4096  # bytes per check
 
 
 def gather(host: Host) -> tuple[OperatorCheck, ...] | Unknown | None:
@@ -38,7 +38,7 @@ def work(host: Host) -> None:
 def run_checks(
     host: Host, config: Config, programs: tuple[CheckProgram, ...]
 ) -> tuple[OperatorCheck, ...]:
-    """Run the checks in this order, each to its end or to its time limit."""
+    """Run the checks in order, each until it exits or reaches its time limit."""
     until = host.monotonic() + MOST_SECONDS
     environment = {"TRIALBOOT_BOOT": host.boot_id()}
     results = []

@@ -1,6 +1,6 @@
-"""Tries addresses from the network of any process of this host, in a service that is in it.
+"""Tries addresses from the network namespace of any process, in a service that runs there.
 
-systemd starts the service there, so that no code of ours has to enter the networks of pods.
+systemd starts the service in that namespace, so that our code need not enter a pod's network.
 """
 
 from collections.abc import Sequence
@@ -26,10 +26,10 @@ _LONGEST_ENVIRONMENT: Final = 1 << 20  # bytes
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PacketOrder:
-    """What is to be tried."""
+    """The request to the service: the addresses to try, and from where."""
 
     inode: int
-    """Of the network namespace from which it is (`Namespace`)."""
+    """The inode of the network namespace to send from (`Namespace`)."""
     door: Door
     ways: tuple[Way, ...]
     seconds: float
@@ -37,18 +37,18 @@ class PacketOrder:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Answered:
-    """What came of it."""
+    """The result of a `PacketOrder`."""
 
     errors: tuple[str, ...] = ()
-    """Of each way; empty for one that was reached."""
+    """The error for each way; empty for one that was reached."""
     service: Way | None = None
-    """The API server's Service, where the process has it in its environment."""
+    """The API server's Service, if the process has it in its environment."""
 
 
 def reach_from(
     host: Host, namespace: Namespace, door: Door, ways: Sequence[Way], seconds: float
 ) -> Answered | Unknown:
-    """Try addresses from a network namespace, for at most twice as many seconds."""
+    """Try addresses from a network namespace, for at most twice `seconds`."""
     asked = PacketOrder(inode=namespace.inode, door=door, ways=tuple(ways), seconds=seconds)
     store.save(host, _ASKED, asked)
     return run_sub_worker(
@@ -63,7 +63,7 @@ def reach_from(
 
 
 def _enter(host: Host, namespace: Namespace) -> None:
-    """Do the work of the service from this very process. Raises `HostError`, `StoreError`."""
+    """Do the work of the service in this process. Raises `HostError`, `StoreError`."""
     environment = host.path(f"/proc/{namespace.pid}/environ")
     try:
         with environment.open("rb") as file, inside(host, namespace):
@@ -73,9 +73,9 @@ def _enter(host: Host, namespace: Namespace) -> None:
 
 
 def work(host: Host, environment: BinaryIO) -> None:
-    """Try what is asked from the network of this thread, and store the result.
+    """Try the requested addresses from this thread's network namespace, and store the result.
 
-    `environment` is that of the process whose network it is. Raises `HostError`, `StoreError`.
+    `environment` belongs to the process that owns the namespace. Raises `HostError`, `StoreError`.
     """
     asked = store.load(host, _ASKED, PacketOrder)
     if not isinstance(asked, PacketOrder):

@@ -1,4 +1,4 @@
-"""Sends packets as a proof, in a service of its own: from inside pods, and from the node."""
+"""Sends the packets of the active proof, in a separate service: from pods and from the node."""
 
 import os
 from collections.abc import Sequence
@@ -32,18 +32,18 @@ from trialboot.writers import store
 RECORD: Final = f"{store.RUN}/proof.json"
 MOST_PODS: Final = 3
 _MOST_PINGS: Final = 32
-"""Pods and other nodes that are pinged, of each."""
+"""The maximum number of pods that are pinged, and likewise of other nodes."""
 _LONGEST_PING: Final = 2.0
 """Seconds; a pod of this node answers within a few milliseconds, or never."""
 _NODE: Final = Door(index=0, gateway="")
-"""The node sends pings by its routes."""
+"""No fixed link or gateway: the node's pings follow its routes."""
 
 
 def gather(host: Host, config: Config) -> Proof | Unknown | None:
     """Start the service that sends the packets, and return its result; None if none are wanted.
 
-    Pings that could not be sent are no reason against a boot: nobody has asked for them. Without
-    systemd there is no service, and nothing is pinged from this very process.
+    Pings that could not be sent do not count against a boot, because the operator did not ask for
+    them. Without systemd there is no service, and pings alone are not sent from this process.
     """
     asked = config.prove
     if not asked.enabled and not (asked.pings and systemd.is_systemd_here(host)):
@@ -69,7 +69,7 @@ def remember(host: Host, proof: Proof) -> None:
 
 
 def forget(host: Host) -> None:
-    """Compare the next boots with nothing, until one is sound. Raises `StoreError`."""
+    """Forget the reached targets until a sound boot stores new ones. Raises `StoreError`."""
     store.save(host, store.REACHED, ())
 
 
@@ -79,7 +79,7 @@ def work(host: Host) -> None:
 
 
 def prove(host: Host, config: Config) -> Proof:
-    """Send all packets that the configuration wants. Raises `HostError`."""
+    """Send all packets that the configuration asks for. Raises `HostError`."""
     pods = read_pods(host)
     if isinstance(pods, Unknown):
         raise HostError(pods.why)
@@ -120,7 +120,8 @@ def _ping(host: Host, config: Config, pods: Sequence[Pod]) -> tuple[Ping, ...]:
 def _reach_targets(host: Host, config: Config, all_pods: Sequence[Pod]) -> Proof:
     """Try each target from one pod after the other, until one reaches it.
 
-    Raises `HostError` if nothing could be sent from any of them: that says nothing of the targets.
+    Raises `HostError` if nothing could be sent from any pod, as that says nothing about the
+    targets.
     """
     pods = tuple(all_pods[:MOST_PODS])
     if not pods:
@@ -134,7 +135,7 @@ def _reach_targets(host: Host, config: Config, all_pods: Sequence[Pod]) -> Proof
     for pod in pods:
         waiting = [target for target in targets if errors[target]]
         found = _try(host, pod, waiting, config.prove.seconds) if waiting else {}
-        if isinstance(found, Unknown):  # the pod ended meanwhile: another one may reach them
+        if isinstance(found, Unknown):  # the pod has ended; another one may reach the targets
             untried.append(f"{pod.kind}: {found.why}")
             continue
         for target, error in found.items():

@@ -10,7 +10,7 @@ from trialboot.readers.cni.inventory import read_cni
 
 
 def observe(host: Host) -> Observation:
-    """Take one sample; each part that cannot be read is Unknown by itself."""
+    """Take one sample. A part that cannot be read is Unknown; the others are not affected."""
     return Observation(
         network=take_network(host),
         cni=read_cni(host),

@@ -17,9 +17,9 @@ from trialboot.verify import proof as proving
 class SlowChecks:
     """The operator's checks and the active proof: they run only once no other check fails.
 
-    Checks that wait for pods do not count: on a drained node none may come before the deadline.
-    After an answer that is not a pass they run again with the next sample, and once more when the
-    pods have come: nothing was sent to those before.
+    Checks that wait for pods do not count, because on a drained node no pod may start before the
+    deadline. After any answer but a pass, the slow checks run again with the next sample. They
+    also run once more when the pods have started, because nothing was sent to those pods before.
     """
 
     def __init__(self, host: Host, config: Config, before: Verdict | None = None) -> None:
@@ -28,12 +28,12 @@ class SlowChecks:
         self._config = config
         self._last: tuple[Check, ...] = ()
         self._was_waiting = False
-        """Pods were still to come when they last ran."""
+        """Pods were still expected when the slow checks last ran."""
         checks = before.checks if before else ()
         self._silent = {
             kind for check in checks if check.name == CheckName.PROOF for kind in check.broken
         }
-        """Kinds of packets that did not come through in this boot, and have not since."""
+        """Kinds of traffic that failed in this boot, and have not succeeded since."""
 
     def run_if_due(self, others: tuple[Check, ...]) -> tuple[Check, ...]:
         """Return their last answers; run them first if they are due and have not passed yet."""
@@ -55,7 +55,7 @@ class SlowChecks:
         return operator_check(results), check
 
     def _remember(self, check: Check, answers: Mapping[str, CheckAnswer]) -> Check:
-        """Return the check; undecided where what was silent earlier has not answered since."""
+        """Return the check, undecided if traffic that failed earlier has not succeeded since."""
         self._silent -= {kind for kind, answer in answers.items() if answer is CheckAnswer.PASS}
         self._silent |= {kind for kind, answer in answers.items() if answer is CheckAnswer.FAIL}
         silent = tuple(sorted(self._silent))
@@ -69,11 +69,11 @@ class SlowChecks:
 
 
 def _with_untried(check: Check, proof: Proof | Unknown | None, asked: Prove) -> Check:
-    """Return the check with what the active proof was to send and did not."""
+    """Add to the check what the active proof should have sent but did not."""
     if proof is None:
         off = "«prove.enabled» is off" if asked.pings else "all of «prove» is off"
         return replace(check, idle=f"no packet is sent as a proof: {off}")
     if isinstance(proof, Proof) and asked.enabled and not proof.pods:
         why = "the active proof, because there is no pod here to connect from"
         return replace(check, untried=(f"{NOT_TRIED}{why}",))
-    return check  # it says the rest itself
+    return check  # `proof_check` covers the other cases

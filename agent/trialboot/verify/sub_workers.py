@@ -25,8 +25,8 @@ def run_sub_worker(
     """Start a worker in a service with a sandbox of its own; return the record that it stored.
 
     The service is `trialboot-WORKER.service`, or `trialboot-WORKER@INSTANCE.service`. It calls
-    `work`; without systemd (`trialboot run` in a container) that is done in this very process.
-    `limit` are the most seconds to wait: the service's own limit is a little shorter.
+    `work`; without systemd (`trialboot run` in a container) that is done in this process. `limit`
+    is the maximum wait in seconds; the service's own limit is a little shorter.
     """
     host.path(record).unlink(missing_ok=True)
     store.forget_trouble(host, worker)  # the worker does so itself, if it is started at all
@@ -43,6 +43,6 @@ def run_sub_worker(
     if found is not None:
         return found
     trouble = store.load(host, store.trouble_of(worker), store.Trouble)
-    # systemd forgets at once how an instance ended, and says «success» then.
+    # systemd forgets at once how an instance ended, and then reports «success».
     why = "no result" if ended == "success" else f"no result, it ended with «{ended}»"
     return Unknown(f"{unit}: {trouble.why if isinstance(trouble, store.Trouble) else why}")

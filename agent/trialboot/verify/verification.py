@@ -43,7 +43,7 @@ from trialboot.verify.slowchecks import SlowChecks
 from trialboot.writers import store
 
 MOST_HEADROOM: Final = 3
-"""Programs whose head-room is part of a verdict."""
+"""The number of programs whose headroom is part of a verdict."""
 Progress = Callable[[str], None]
 Look = Callable[[Host], Observation]
 """Takes one sample."""
@@ -54,12 +54,12 @@ class Baseline:
     """What a boot is compared with."""
 
     contract: Contract | Unknown | None
-    """Unknown where it is lost: then no boot is sound. None where nothing was learned yet."""
+    """Unknown if it is lost, and then no boot is sound. None if nothing was learned yet."""
     amendments: Amendments
     on_trial: bool = True
-    """This verdict may end a trial; also where that is not known."""
+    """This verdict may end a trial. Also true if that is not known."""
     is_candidate: bool = False
-    """A candidate runs: without a contract it is not judged, if there is a pod network."""
+    """A candidate runs. With a pod network but no contract, it cannot be judged."""
     asks_cluster: bool = False
     """A candidate runs, and the API server has answered on an earlier boot."""
     before: Verdict | None = None
@@ -84,7 +84,7 @@ def read_baseline(host: Host, config: Config) -> Baseline:
         amendments=amendments,
         on_trial=on_trial,
         is_candidate=is_candidate,
-        # It has heard of this node where a record of that is there, even if it cannot be read.
+        # The API server knows this node if a delivery record exists, even an unreadable one.
         asks_cluster=(
             config.node.enabled and is_candidate and store.load_delivered(host) is not None
         ),
@@ -97,7 +97,7 @@ def verify(
 ) -> tuple[Judgement, Observation]:
     """Take samples until `judge_samples` returns a verdict. Raises `HostError`.
 
-    Also returns the last sample: the contract is learned from that of a sound boot.
+    Also returns the last sample: on a sound boot, the contract is learned from it.
     """
     baseline = read_baseline(host, config)
     verdict, seen = _sample_until_verdict(host, config, baseline, progress, look)
@@ -125,7 +125,7 @@ def _refused_programs(host: Host, verdict: Verdict) -> str:
 
 
 def _api_server(host: Host, baseline: Baseline) -> ApiServer | Unknown | None:
-    """Return whether the API server has answered in this boot; None where that does not count."""
+    """Return whether the API server has answered in this boot; None if that does not count."""
     if not baseline.asks_cluster:
         return None
     return store.load(host, store.API_SERVER, ApiServer) or Unknown("nobody has asked it yet")
@@ -140,7 +140,7 @@ def _sample_until_verdict(
     patience = patience_of(config.verify)
     began = host.monotonic()
     # The machine's uptime counts towards settling, never towards the deadline: a run in the middle
-    # of a boot is as patient as the first.
+    # of a boot waits as long as the first one.
     credit = min(host.uptime(), patience.minimum_settle)
     samples: list[Sample] = []
     known: set[str] = set()
@@ -195,9 +195,9 @@ def checks_of(
     seen: Observation,
     failures: tuple[BrokenPromise, ...] = (),
 ) -> tuple[tuple[Check, ...], tuple[BrokenPromise, ...]]:
-    """Return the checks of one sample, and what has failed in this boot and was not seen whole.
+    """Return the checks of one sample, and this boot's failures that are not yet seen repaired.
 
-    `failures` are those of the samples before.
+    `failures` is that result for the previous sample.
     """
     contract, load = baseline.contract, loadtest.judge(host)
     running = _running_checks(host, config)
@@ -217,9 +217,10 @@ def checks_of(
 
 
 def _uncompared(baseline: Baseline, seen: Observation) -> Check:
-    """Check a network without a contract: of a candidate nobody knows whether it is whole.
+    """Check a network without a contract.
 
-    Nor does anybody where the contract is lost.
+    The check is undecided if the contract is lost, or if a candidate runs with a pod network,
+    because nothing shows whether the network is complete.
     """
     if isinstance(baseline.contract, Unknown):
         why = f"what this node's network promises cannot be read: {baseline.contract.why}"
@@ -233,7 +234,7 @@ def _uncompared(baseline: Baseline, seen: Observation) -> Check:
 def _running_checks(host: Host, config: Config) -> tuple[Check, ...]:
     """Check the services and processes that the operator named."""
     services = units.read_units(host, config.verify.units)
-    # Logs are read only of services in trouble: reading one starts a process.
+    # Only the logs of failing services are read, because each read starts a process.
     ill = [unit.name for unit in or_empty(services) if is_ill(unit)]
     return (
         unit_check(services, units.read_refusals(host, ill, REFUSAL)),

@@ -1,4 +1,4 @@
-"""Names the checks of a boot: the one list that verdict, metrics and screens go by."""
+"""Names the checks of a boot: the one list that the verdict, metrics and screens use."""
 
 from trialboot.core.language import Word
 
@@ -6,7 +6,7 @@ from trialboot.core.language import Word
 class CheckName(Word):
     """Each check: its name in records and metrics, what it is about, and what it compares.
 
-    The last are fields of a contract. Without one of their promises it has nothing to look at.
+    What it compares are fields of a contract. If these hold no promise, the check is idle.
     """
 
     HEALTHY = "healthy", "A network to learn from"
@@ -31,7 +31,7 @@ class CheckName(Word):
     parts: tuple[str, ...]
 
     def __new__(cls, name: str, about: str = "", *parts: str) -> "CheckName":  # noqa: PYI034  3.10 has no Self
-        """Make a member of its row."""
+        """Create a member from its row."""
         check = str.__new__(cls, name)
         check._value_ = name
         check.about, check.parts = about, parts
@@ -39,5 +39,5 @@ class CheckName(Word):
 
 
 def about(name: str) -> str:
-    """Return what a check is about; of one that another release has made, its name."""
+    """Return what a check is about, or just its name if this release does not know it."""
     return next((check.about for check in CheckName if check == name), name)

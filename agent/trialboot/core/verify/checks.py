@@ -1,9 +1,9 @@
 """Compares one sample of the network with the contract, and decides what fails.
 
 Places and roles count, not mechanisms. Pods are judged by the share of those present that have a
-program. The node's own routes must all be there; of the routes to other nodes some must be left. A
-changed CNI is not blamed for what it no longer attaches. A part that could not be read leaves its
-own check undecided.
+program. All of the node's own routes must be present, but only some of the routes to other nodes.
+A changed CNI is not blamed for what it no longer attaches. A part that could not be read leaves
+its own check undecided.
 """
 
 from collections import Counter
@@ -36,7 +36,7 @@ from trialboot.core.verify.verdict import NOT_TRIED, Check, Finding, check_of
 _FORWARDING: Final = ("net.ipv4.ip_forward", "net.ipv?.conf.*.forwarding")
 _BRIDGED: Final = "net.bridge.bridge-nf-call-*"
 _STRICT: Final = "1"
-"""Value of rp_filter with which a reply has to come from where the request went."""
+"""Strict rp_filter: a reply must arrive on the link by which the request left."""
 _EVERY_LINK: Final = "net.ipv4.conf.all.rp_filter"
 
 
@@ -50,8 +50,8 @@ def compare(
 ) -> tuple[tuple[Check, ...], tuple[BrokenPromise, ...]]:
     """Compare a sample with the contract.
 
-    Also return what has failed in this boot and was not seen whole since: `failures` are those of
-    the samples before.
+    Also return what has failed in this boot and has not been seen intact since. `failures` is that
+    result for the previous sample.
     """
     case = case_of(
         contract,
@@ -84,7 +84,7 @@ def network_checks(case: Case) -> tuple[Check, ...]:
 
 
 def _with_untried(check: Check, case: Case) -> Check:
-    """Return the check with the reason, if there is nothing that it could compare."""
+    """Mark the check as idle or untried, with the reason, if it had nothing to compare."""
     learned = (one for part in CheckName(check.name).parts for one in getattr(case.contract, part))
     # A gateway that was silent before promises nothing.
     promises = [promise for promise in learned if getattr(promise, "answers", True)]
@@ -93,7 +93,7 @@ def _with_untried(check: Check, case: Case) -> Check:
     if any(is_left(promise, case) for promise in promises):
         return check
     why = "nothing is there now of what the contract promises"
-    if check.name == CheckName.PODS:  # or it waits for them, and says which are missing
+    if check.name == CheckName.PODS:  # otherwise it waits, and reports the missing pods
         why = "none of the pod network is bound to this node"
     return replace(check, untried=(f"{NOT_TRIED}{check.name}: {why}",))
 
@@ -109,7 +109,7 @@ def _links(case: Case) -> Check:
     failed, notes = [], [f"link {old} is now {new}" for old, new in case.renames]
     for promised in case.contract.links:
         link = present.get(promised.name)
-        # The operator names no kind: a link of `add` has neither that nor an MTU.
+        # A link from the operator's `add` has neither a kind nor an MTU.
         added = not promised.kind and not promised.mtu
         if link is None or (not added and promised.kind != link.kind):
             words = f"link {promised.name} ({promised.kind or 'device'}) is gone or has no carrier"
@@ -132,12 +132,12 @@ def _links(case: Case) -> Check:
 
 
 def _off_their_bridge(case: Case) -> Iterator[tuple[PodPorts, str, str]]:
-    """Yield the classes of pods of which most are on no bridge that is up, and all were before."""
+    """Yield the classes of pods that were all on a working bridge, and now mostly are not."""
     had, present = Counter(dict(case.contract.pods)), Counter(dict(or_empty(case.now.pods)))
     now = Counter({ports.pods: ports.carried for ports in case.now.pod_ports})
     for promised in case.contract.pod_ports:
         pods, on = present[promised.pods], now[promised.pods]
-        # A single one may belong to somebody else: their names say little.
+        # A single interface may belong to another program: the names prove little.
         if promised.carried >= had[promised.pods] and pods - on > on:
             words = (
                 f"{pods - on} of {pods} pod interfaces {promised.pods} are down, or on no bridge "
@@ -147,7 +147,7 @@ def _off_their_bridge(case: Case) -> Iterator[tuple[PodPorts, str, str]]:
 
 
 def _address_notes(case: Case) -> Iterator[str]:
-    """Yield a note for each family of which the node has only other addresses than before."""
+    """Yield a note for each family in which the node has none of its earlier addresses."""
     for family in (".", ":"):
         before = [address for address in case.contract.addresses if family in address]
         now = [address for address in case.now.addresses if family in address]
@@ -194,7 +194,7 @@ def _sysctls(case: Case) -> Check:
     failed, notes = [], []
     for promised in case.contract.sysctls:
         current = values.get(promised.name, ())
-        # One that has gone with its link is a matter of the check of links.
+        # A sysctl that disappeared with its link is left to the check of links.
         if set(current) <= set(promised.values) and (current or ".conf." in promised.name):
             continue
         is_, was = " or ".join(current), " or ".join(promised.values)
@@ -218,7 +218,7 @@ def _sysctls(case: Case) -> Check:
 
 
 def _is_needed(case: Case, promised: PromisedSysctl) -> bool:
-    """Return whether a CNI fails without it: forwarding, no rp_filter, bridged packets seen."""
+    """Return whether the CNI needs this value: forwarding, rp_filter off, or br_netfilter."""
     name, values = promised.name, promised.values
     if values == ("1",) and any(fnmatchcase(name, pattern) for pattern in _FORWARDING):
         return True
@@ -231,11 +231,11 @@ def _is_too_strict(case: Case, name: str) -> bool:
     """Return whether a reverse path filter of this name breaks the CNI if it is strict."""
     devices = [device for profile in case.profiles for device in profile.reverse_path_off]
     names = (f"net.ipv4.conf.{device}.rp_filter" for device in devices)
-    # The kernel uses the larger of a device's own value and that of all.
+    # The kernel uses the larger of a device's own value and the value for `all`.
     return any(fnmatchcase(name, p) for p in names) or (bool(devices) and name == _EVERY_LINK)
 
 
-# --- before and beside --------------------------------------------------------------------------
+# --- outside the comparison ---------------------------------------------------------------------
 
 
 def missing_modules(contract: Contract, loaded: tuple[str, ...] | Unknown) -> tuple[str, ...]:
@@ -246,9 +246,9 @@ def missing_modules(contract: Contract, loaded: tuple[str, ...] | Unknown) -> tu
 
 
 def healthy_check(network: Network) -> Check:
-    """Check, where nothing was learned yet, whether this network is worth learning from.
+    """Check whether this network is worth learning from, if nothing was learned yet.
 
-    The least that a node must have: a default route through a link that has carrier.
+    The minimum is a default route through a link that has carrier.
     """
     now = summary_of(network)
     for name in ("links", "routes", "rules", "roles"):

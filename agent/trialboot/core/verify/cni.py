@@ -1,7 +1,7 @@
 """The CNIs that we know, as data: one profile for each.
 
-A verdict needs none of them: a CNI without a profile is judged by the learned contract alone. A
-profile keeps names stable over versions, and has the agents and the settings that the CNI cannot
+A verdict does not depend on a profile: a CNI without one is judged by the learned contract alone.
+A profile keeps names stable across versions, and lists the agents and settings that the CNI cannot
 work without. Sources: the CNIs' own code, as cited in each profile.
 """
 
@@ -19,7 +19,7 @@ PodClass: TypeAlias = Callable[[str], str | None]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Pods:
-    """The names that the host's ends of pod interfaces have, and the name of their class."""
+    """The name pattern of the host-side ends of pod interfaces, and the name of their class."""
 
     pattern: re.Pattern[str]
     name: str
@@ -33,8 +33,8 @@ class Profile:
     plugins: tuple[str, ...] = ()
     """Values of `type` in its CNI configuration (/etc/cni/net.d), by which it is recognised."""
     containers: tuple[tuple[str, str], ...] = ()
-    """Containers of its agents, without which it cannot work, each with its agent's name, as
-    /proc/PID/comm has it (15 characters): a crash loop may show no process."""
+    """The containers that it cannot work without, each with its agent's name as in /proc/PID/comm
+    (15 characters). Containers are listed because a crash loop may show no process."""
     pods: tuple[Pods, ...] = ()
     node_devices: tuple[str, ...] = ()
     """Devices of the node whose names look like those of pods."""
@@ -51,7 +51,7 @@ class Profile:
     attaches_nics: bool = False
     """It attaches network devices to the node while there are many pods, and detaches them."""
     sets_macs: bool = False
-    """Pods have the MAC of the host's end as a static neighbour: nothing else may change it."""
+    """Pods have the MAC of the host-side end as a static neighbour, so it must not change."""
     reverse_path_off: tuple[str, ...] = ()
     """Devices (fnmatch patterns) whose rp_filter must be 0: it routes pods asymmetrically."""
     sees_bridged: bool = False
@@ -140,8 +140,8 @@ PROFILES: Final = (
         sets_macs=True,
     ),
     Profile(
-        # containernetworking/plugins: plugins/main/bridge. Podman, Multus and clusters made by
-        # hand use it too: who routes between the nodes, it does not say.
+        # containernetworking/plugins: plugins/main/bridge. Podman, Multus and clusters built by
+        # hand use it too, so it does not imply what routes between the nodes.
         name="bridge",
         plugins=("bridge",),
         pods=(_VETH,),
@@ -168,7 +168,7 @@ PROFILES: Final = (
 )  # fmt: skip
 
 SERVICE_PROXIES: Final = ("kube-proxy",)
-"""Agents in no profile: with most CNIs they make Services reachable."""
+"""Agents that belong to no profile. With most CNIs they make Services reachable."""
 _OF_ONE_POD: Final = regex(r"bw(?:p|cali)[0-9a-z]+")
 """Devices that limit one pod's bandwidth: containernetworking/plugins meta/bandwidth, Calico."""
 _TO_OTHER_NODES: Final = regex(r"wireguard\.cali|wg-v6\.cali|antrea-wg0")
@@ -179,7 +179,7 @@ projectcalico/calico felix/wireguard; antrea-io/antrea pkg/agent/wireguard
 HOLDERS: Final = ("kubelite", "k3s-server", "k3s-agent")
 """Processes that run a CNI's agent inside them."""
 KUBELETS: Final = ("kubelet", "kubelite", "k3s-server", "k3s-agent")
-"""Without one there are no pods; those of k3s and microk8s run flannel and kube-proxy too."""
+"""Pods need a kubelet. Those of k3s and microk8s run flannel and kube-proxy too."""
 
 NODE_DEVICES: Final = frozenset(name for p in PROFILES for name in p.node_devices)
 PROGRAMS: Final = tuple(name for p in PROFILES for name in p.programs)
@@ -197,7 +197,7 @@ NAMESPACES: Final = regex(
 )
 """Namespaces that an agent's pod may be in.
 
-A tenant may give a container, and a process in it, any name: its crash loop is not an agent's.
+A tenant can give its containers and processes any name; their crash loops must not count.
 """
 
 _TOOLS: Final = ("tg_", "falco", "pwru", "hubble")
@@ -215,7 +215,7 @@ DECISIVE: Final = regex(
     r"|program \S+: load program:(?! (?:cannot allocate memory|resource temporarily|interrupted))"
     r"|unknown option \"--set-mark\"|Extension MARK revision \d+ not supported|is not a scalar"
 )
-"""The refusals that no agent logs for an optional feature, without which it goes on."""
+"""Refusals that are fatal: no agent logs these for an optional feature and then continues."""
 SPLAT: Final = regex(
     r"verifier bug|REG INVARIANTS VIOLATION|BPF program is too large|BUG: .*bpf|WARNING: .*bpf"
 )
@@ -234,7 +234,7 @@ def pod_class(link: str) -> str | None:
 
 
 def is_temporary(link: str) -> bool:
-    """Return whether a device is gone again soon: a probe of a starting CNI, or one pod's."""
+    """Return whether a device is short-lived: a starting CNI's probe, or one pod's device."""
     if _OF_ONE_POD.fullmatch(link):
         return True
     return any(p.temporary and p.temporary.fullmatch(link) for p in PROFILES)
@@ -253,7 +253,7 @@ def leads_to_other_nodes(link: str) -> bool:
 def profiles_of(plugins: tuple[str, ...], agents: tuple[str, ...] = ()) -> tuple[Profile, ...]:
     """Return the profiles of a CNI configuration's plugins: several where CNIs are chained.
 
-    If none of them is known, as with Multus, the agents that run say which CNI it is.
+    If none of them is known, as with Multus, the running agents identify the CNI.
     """
     chained = tuple(p for p in PROFILES if set(p.plugins) & set(plugins))
     return chained or tuple(p for p in PROFILES if set(p.agents[:1]) & set(agents))
@@ -262,7 +262,7 @@ def profiles_of(plugins: tuple[str, ...], agents: tuple[str, ...] = ()) -> tuple
 # --- programs -----------------------------------------------------------------------------------
 
 KERNEL_KEEPS: Final = 15
-"""Characters of a program's name (BPF_OBJ_NAME_LEN without the final zero)."""
+"""The characters of a program's name that the kernel keeps (BPF_OBJ_NAME_LEN less the NUL)."""
 _SECTION: Final = regex(r"\[(from|to)-(\w+)\]")
 """Cilium before 1.13 calls a filter `bpf_lxc.o:[from-container]`."""
 _OLD_PREFIX: Final = "cil_"
@@ -310,9 +310,9 @@ def _known(name: str) -> str | None:
 def judged_owners(programs: Iterable[str], cnis: Iterable[str] = ()) -> frozenset[str]:
     """Return the owners of the programs that make the pod network.
 
-    `programs` were attached while the network was healthy. Where a CNI is known, by the node's
-    configuration (`cnis`, names of profiles) or by its own programs, those of other owners do not
-    count: observability agents come and go. Otherwise all count but those of systemd and of tools.
+    `programs` were attached while the network was healthy. If a CNI is known, from the node's
+    configuration (`cnis`, names of profiles) or from its own programs, other owners do not count,
+    because observability agents come and go. Otherwise all owners count except systemd and tools.
     """
     owners = {owner_of(program) for program in programs} - {"systemd", "tools"}
     known = frozenset(owners - {"other"}) | set(cnis)

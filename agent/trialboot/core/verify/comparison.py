@@ -1,4 +1,4 @@
-"""What the checks of the network share: contract and sample side by side, and what has an excuse.
+"""Shared by the network checks: a contract paired with a sample, and which losses are excused.
 
 A changed CNI is not blamed for what it no longer attaches. A renamed interface is compared under
 its new name.
@@ -66,16 +66,16 @@ class Case:
     pinned: tuple[str, ...]
     """Lines that must hold whatever changed: those that the operator pinned or added."""
     on_trial: bool
-    """This boot may have broken something; at rest only the cluster can have changed."""
+    """This boot may have broken something. Outside a trial, only the cluster can have changed."""
     may_get_pods: bool
     """A pod of the pod network is bound to this node, or that is not known."""
     owners: frozenset[str]
     """Profiles whose programs make the pod network."""
     changed: bool
-    """The CNI was upgraded or configured anew since the contract was learned; at rest, a rollout
-    of its pods counts too."""
+    """The CNI was upgraded or reconfigured since the contract was learned. Outside a trial, a
+    rollout of its pods counts too."""
     profiles: tuple[Profile, ...]
-    """Those of the owners, with what they need on this node."""
+    """The profiles of `owners`, with what they need on this node."""
     renames: tuple[tuple[str, str], ...]
     promised_links: Mapping[str, NodeLink]
     """The links of the contract by name: there may be thousands, and as many routes on them."""
@@ -97,8 +97,8 @@ def case_of(
     """Return contract and sample ready to be compared, with the operator's amendments applied.
 
     `young` are links that no earlier sample had: a CNI takes a moment to attach to a new pod.
-    `cni` is the one that runs now; what is not known of it counts as unchanged.
-    Raises `ValueError` that names an amendment which cannot be understood.
+    `cni` is the one that runs now; its unknown fields count as unchanged. Raises `ValueError`,
+    naming the amendment that cannot be parsed.
     """
     contract = amended(contract, amendments)
     now = summary_of(network, young, frozenset(link.name for link in contract.links))
@@ -138,8 +138,8 @@ def _too_strict_uplinks(
 ) -> tuple[str, ...]:
     """Return the uplinks that now drop requests to pods which reply over another link.
 
-    A CNI that gives pods rules of their own, and another link a default route of its own, answers
-    there what came in by the node's uplink (AWS, Cilium on ENIs).
+    If a CNI gives pods their own rules and gives a second link its own default route, requests
+    arrive on the node's uplink and replies leave by the second link (AWS, Cilium on ENIs).
     """
     ways_out = {route.link for route in contract.routes if route.destination == "default"}
     if not contract.pod_rules or ways_out == uplinks:
@@ -148,7 +148,7 @@ def _too_strict_uplinks(
 
 
 def is_changed(promised: CniPromise, now: CniPromise) -> bool:
-    """Return whether the CNI was upgraded or configured anew; what is not known is no change."""
+    """Return whether the CNI was upgraded or reconfigured. Unknown fields count as unchanged."""
     if promised.digest and now.digest and promised.digest != now.digest:
         return True
     before, after = dict(promised.images), dict(now.images)
@@ -158,15 +158,15 @@ def is_changed(promised: CniPromise, now: CniPromise) -> bool:
 
 
 def _is_same_image(one: str, other: str) -> bool:
-    """Return whether two images are the same: by digest; runtimes write the rest differently."""
+    """Compare two images by digest only, because runtimes write the rest differently."""
     return one.rpartition("@")[2] == other.rpartition("@")[2]
 
 
 def _is_rolled_out(promised: CniPromise, now: CniPromise) -> bool:
-    """Return whether an agent has only new pods: at rest, its ConfigMap may have changed.
+    """Return whether an agent has only new pods, which suggests that its ConfigMap changed.
 
-    On trial a new pod excuses nothing: a kubelet that shuts down gracefully (KEP-2000) ends its
-    pods, so each reboot makes new ones, and so does an operator who deletes an ill agent's pod.
+    On trial a new pod excuses nothing. A kubelet that shuts down gracefully (KEP-2000) ends its
+    pods, so each reboot creates new ones. So does an operator who deletes a failing agent's pod.
     """
     before, after = set(promised.pods), set(now.pods)
     in_both = {agent for agent, _ in before} & {agent for agent, _ in after}
@@ -177,9 +177,10 @@ def _is_rolled_out(promised: CniPromise, now: CniPromise) -> bool:
 
 
 def _renames(promised: tuple[NodeLink, ...], present: tuple[NodeLink, ...]) -> dict[str, str]:
-    """Map old names of devices to new ones: a device is known by its MAC, else by its bus address.
+    """Map old device names to new ones. Devices are matched by MAC, then by bus address.
 
-    If one has taken the name of a lost one, nothing is mapped: the lost one would not be missed.
+    If a device has taken the name of a lost one, nothing is mapped, because that would hide the
+    loss.
     """
     same: dict[str, str] = {}
     for address in (attrgetter("mac"), attrgetter("bus")):
@@ -192,7 +193,7 @@ def _renames(promised: tuple[NodeLink, ...], present: tuple[NodeLink, ...]) -> d
 
 
 def _by(address: Callable[[NodeLink], str], links: Iterable[NodeLink]) -> dict[str, NodeLink]:
-    """Return devices by an address of theirs, without those that have none or share one.
+    """Index devices by an address, leaving out those that have none or share one.
 
     Only plain devices: a bond or a VLAN has the MAC of the device below it.
     """
@@ -231,9 +232,9 @@ def _rule_under_new_names(rule: NodeRule, names: Mapping[str, str]) -> NodeRule:
 def judge_missing(
     case: Case, missing: Iterable[tuple[Promise, str, str]]
 ) -> tuple[list[Finding], list[str]]:
-    """Return failures, and notes on what is excused: each promise with its sentence and excuse.
+    """Split missing promises, each with its sentence and excuse, into failures and notes.
 
-    What the operator pinned has no excuse.
+    An excuse turns a failure into a note, unless the operator pinned the promise.
     """
     failed, notes = [], []
     for item, words, excuse in missing:
@@ -245,7 +246,7 @@ def judge_missing(
 
 
 def program_excuse(case: Case, item: Role | PodRole) -> str:
-    """Return why a missing program is not this boot's fault; empty where it is."""
+    """Return why a missing program is not this boot's fault; empty if it is."""
     owner = owner_of(item.program if isinstance(item, Role) else item.role.program)
     if owner not in case.owners:
         return "not the CNI's"
@@ -257,9 +258,10 @@ def program_excuse(case: Case, item: Role | PodRole) -> str:
 
 
 def _is_at_work(case: Case, item: Role | PodRole, owner: str) -> bool:
-    """Return whether the owner attaches other programs: a switched-off feature leaves the rest.
+    """Return whether the owner still attaches other programs, as when one feature is disabled.
 
-    For a program of pods, others must be on the same class of pods, and itself on none of them.
+    For a program of pods, the others must be on the same class of pods, and the program itself
+    must be on none of those pods.
     """
     on_pods = or_empty(case.now.pod_roles)
     if isinstance(item, PodRole):
@@ -281,9 +283,9 @@ def may_disappear(case: Case, link: NodeLink) -> bool:
 
 
 def is_link_excused(case: Case, name: str) -> bool:
-    """Return whether a route or program is gone because its link is, and may be.
+    """Return whether a link is gone and allowed to be, which excuses its routes and programs.
 
-    A VPN's tunnel excuses that even while it is still there: the VPN removes its routes itself.
+    A VPN's tunnel excuses them even while it exists, because the VPN removes its routes itself.
     """
     link = case.promised_links.get(name)
     if link is None or not may_disappear(case, link):
@@ -292,14 +294,14 @@ def is_link_excused(case: Case, name: str) -> bool:
 
 
 def without_ignored(case: Case, new: Sequence[_P]) -> list[_P]:
-    """Return what is new without what the operator ignores."""
+    """Return the new items, except those that the operator ignores."""
     return [item for item in new if not is_named(item, case.ignored)]
 
 
 def is_left(promise: Promise, case: Case) -> bool:
     """Return whether there is anything now that can show whether a promise holds.
 
-    One of pods needs a pod of its class, and one that goes with devices needs one of these.
+    A promise about pods needs a pod of its class; a promise tied to devices needs one of them.
     """
     pods = getattr(promise, "pods", None)
     if pods is not None:
@@ -313,7 +315,7 @@ def is_left(promise: Promise, case: Case) -> bool:
             links = {place.removeprefix("dev:")}
         case NodeLink(name=link) | NodeRoute(link=link) | NodeRule(input_link=link) if link:
             links = {link}
-        case NodeRule(table=table):  # it goes with all that its table leads to
+        case NodeRule(table=table):  # it depends on the links of its table's routes
             links = {route.link for route in case.contract.routes if route.table == table} - {""}
         case _:
             links = set()

@@ -1,8 +1,8 @@
-"""The contract: what this node's network promises. Learned while healthy, renewed, and amended.
+"""Learns, renews and amends the contract: what this node's network promises while healthy.
 
-The operator's amendments are lines as `trialboot contract` prints them, or patterns of such lines
-(fnmatch): `pin` what must stay even if the CNI changed, `ignore` what may go, `add` what was not
-learned.
+The operator's amendments are lines as `trialboot contract` prints them, or fnmatch patterns of
+such lines. `pin` lists what must stay even if the CNI changed, `ignore` what may disappear, and
+`add` what was not learned.
 """
 
 from collections.abc import Iterable, Iterator
@@ -35,7 +35,7 @@ from trialboot.core.verify.promises import (
 )
 
 FORMAT: Final = 2
-"""1 had no CNI, neighbours, sysctls, pod routes and MACs; its files can still be read."""
+"""Format 1 had no CNI, neighbours, sysctls, pod routes or MACs; its files can still be read."""
 STABLE_SECONDS: Final = 300.0
 """A CNI's agent must have run this long before a contract is learned."""
 
@@ -48,24 +48,24 @@ class CniPromise:
 
     plugins: tuple[str, ...] = ()
     digest: str = ""
-    """Of its configuration file."""
+    """The hash of its configuration file."""
     agents: tuple[str, ...] = ()
     """Names of its processes that had run for a while."""
     images: tuple[tuple[str, str], ...] = ()
-    """Agent and its image, where the container runtime shows it."""
+    """Each agent and its image, if the container runtime shows it."""
     pods: tuple[tuple[str, str], ...] = ()
-    """Agent and the UID of its pod: a rollout makes another pod."""
+    """Each agent and the UID of its pod. A rollout creates a new pod."""
 
 
 NO_CNI: Final = CniPromise()
-"""One of which nothing is known."""
+"""A CNI about which nothing is known."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Contract:
     """All promises. Versioned on disk; the last three are kept.
 
-    A boot is compared with as much of a newer release's contract as this release knows.
+    If a newer release wrote the contract, a boot is compared with the parts this release knows.
     """
 
     SKIPS_UNKNOWN: ClassVar[bool] = True
@@ -76,7 +76,7 @@ class Contract:
     kernel: str
     roles: tuple[Role, ...]
     pods: tuple[tuple[str, int], ...]
-    """Interfaces present, by class of pod: no promise itself, only the base of `carried`."""
+    """The number of interfaces, by class of pod. Not a promise, only the total for `carried`."""
     pod_roles: tuple[PodRole, ...]
     links: tuple[NodeLink, ...]
     routes: tuple[NodeRoute, ...]
@@ -89,13 +89,13 @@ class Contract:
     neighbours: tuple[Neighbours, ...] = ()
     sysctls: tuple[PromisedSysctl, ...] = ()
     modules: tuple[str, ...] = ()
-    """Loaded modules that carry the network: shown beside a failure, never judged."""
+    """Loaded network modules. They are shown with a failure, but never judged."""
     cni: CniPromise = NO_CNI
     pod_ports: tuple[PodPorts, ...] = ()
     tunnels: tuple[Tunnels, ...] = ()
     gateways: tuple[LinkGateway, ...] = ()
     addresses: tuple[str, ...] = ()
-    """The node's own addresses: a note says if they are others."""
+    """The node's own addresses. A change only produces a note."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -110,7 +110,7 @@ class Amendments:
 NO_AMENDMENTS: Final = Amendments()
 
 _PARTS: Final = tuple(part for check in CheckName for part in check.parts)
-"""Fields of a contract whose promises have a line each."""
+"""The fields of a contract whose promises are printed as lines."""
 
 # --- learning -----------------------------------------------------------------------------------
 
@@ -125,9 +125,9 @@ def learn(
     modules: tuple[str, ...] = (),
     young: frozenset[str] = frozenset(),
 ) -> Contract | Unknown:
-    """Return a contract from a healthy sample; Unknown if any part of that could not be read.
+    """Return a contract from a healthy sample; Unknown if any part of it could not be read.
 
-    Nothing is learned from `young` links: a pod that is being made is no model.
+    Nothing is learned from `young` links, because their pods may still be being set up.
     """
     summary = summary_of(network, young)
     parts: dict[str, Any] = {f.name: getattr(summary, f.name) for f in fields(summary)}
@@ -151,7 +151,7 @@ _PART_WORDS: Final = {"roles": "eBPF attachments", "pods": "links"}
 def cni_promise(cni: Cni) -> CniPromise | Unknown:
     """Return which CNI runs; Unknown while an agent is too young for a contract to be learned.
 
-    It may be about to change what it attached.
+    A young agent may be about to change what it attached.
     """
     if isinstance(cni.agents, Unknown):
         return Unknown(f"CNI agents: {cni.agents.why}")
@@ -163,7 +163,7 @@ def cni_promise(cni: Cni) -> CniPromise | Unknown:
 
 
 def cni_seen(cni: Cni) -> CniPromise:
-    """Return which CNI runs; what is not known of it is empty."""
+    """Return which CNI runs. Fields that are not known are left empty."""
     agents = or_empty(cni.agents)
     promise = CniPromise(
         agents=tuple(sorted({agent.name for agent in agents})),
@@ -176,10 +176,10 @@ def cni_seen(cni: Cni) -> CniPromise:
 
 
 def renewed(old: Contract, fresh: Contract, pin: tuple[str, ...] = ()) -> Contract:
-    """Return a fresh contract, with what still holds of the old one.
+    """Return the fresh contract, plus the promises of the old one that still apply.
 
-    A class of pods that has no interface just now (a drained node) keeps its old promises; so does
-    every line that the operator pinned.
+    A class of pods that has no interface at the moment (a drained node) keeps its old promises.
+    Every line that the operator pinned is kept too.
     """
     present = {name for name, _ in fresh.pods}
     parts: dict[str, Any] = {}
@@ -195,7 +195,7 @@ def renewed(old: Contract, fresh: Contract, pin: tuple[str, ...] = ()) -> Contra
 
 
 def _merged(first: Iterable[Any], second: Iterable[Any]) -> tuple[Any, ...]:
-    """Return all promises, sorted; where both have one of the same subject, only the first's."""
+    """Return the promises of both, sorted. If both have the same subject, `first` wins."""
     return tuple(sorted({one.subject: one for one in (*second, *first)}.values()))
 
 
@@ -209,7 +209,7 @@ def promises_of(contract: Contract | NetworkSummary) -> Iterator[Promise]:
 
 
 def lines_of(contract: Contract) -> tuple[tuple[str, str], ...]:
-    """Return the subject of each promise, by which it is amended, and its line."""
+    """Return the subject and the line of each promise. Amendments refer to the subject."""
     agents = ((f"agent: {name}", f"agent: {name}") for name in contract.cni.agents)
     return (*((one.subject, one.line) for one in promises_of(contract)), *agents)
 
@@ -217,7 +217,7 @@ def lines_of(contract: Contract) -> tuple[tuple[str, str], ...]:
 def is_named(promise: Promise, patterns: tuple[str, ...]) -> bool:
     """Return whether one of the operator's patterns matches this promise.
 
-    For a route or rule also the line without its further words counts, as 0.2.0 printed it.
+    A route or rule also matches without its extra attributes, which is how 0.2.0 printed it.
     """
     if is_line_named(promise.subject, patterns):
         return True
@@ -234,7 +234,7 @@ def is_line_named(line: str, patterns: tuple[str, ...]) -> bool:
 def amended(contract: Contract, amendments: Amendments) -> Contract:
     """Return the contract without what the operator ignores, and with what the operator added.
 
-    Raises `ValueError` that names the line which cannot be understood.
+    Raises `ValueError`, naming the line that cannot be parsed.
     """
     parts: dict[str, Any] = {
         part: tuple(i for i in getattr(contract, part) if not is_named(i, amendments.ignore))
@@ -243,7 +243,7 @@ def amended(contract: Contract, amendments: Amendments) -> Contract:
     for item in map(parse_line, amendments.add):
         part = _PART_OF[type(item)]
         learned = parts[part]
-        # The operator knows which value is right; of a link, more was learned than its name.
+        # The operator's sysctl value wins. A learned link wins, as it has more than a name.
         if isinstance(item, PromisedSysctl):
             parts[part] = _merged((item,), learned)
         else:
@@ -269,7 +269,7 @@ _FORMS: Final = (
 
 
 def parse_line(line: str) -> Role | NodeLink | NodeRoute | PromisedSysctl:
-    """Parse a line of the operator's `add`. Raises `ValueError` that lists the possible forms."""
+    """Parse a line of the operator's `add`. Raises `ValueError`, listing the valid forms."""
     kind, _, rest = line.partition(": ")
     words = rest.split()
     match kind:

@@ -43,7 +43,7 @@ def roles(case: Case) -> Check:
         f"new eBPF {role.program} at {role.place} {role.direction}"
         for role in without_ignored(case, new)
     ]
-    # Kernels and CNI versions attach by other mechanisms: healthy, and one note for each.
+    # Kernels and CNI versions differ in how they attach. That is healthy: one note per change.
     ways = dict(case.contract.ways)
     changed = Counter((ways[r], way) for r, way in case.now.ways if ways.get(r, way) != way)
     notes += [
@@ -78,7 +78,7 @@ def pods(case: Case) -> Check:
         for name, had in case.contract.pods
         if name in expected and not dict(present).get(name)
     ]
-    # On a drained node the deadline would bring none either.
+    # On a drained node, waiting until the deadline would bring no pod either.
     return check_of(CheckName.PODS, failed, notes, absent if case.may_get_pods else (), waits=True)
 
 
@@ -100,14 +100,14 @@ def pod_routing(
 def _uncovered(
     case: Case, promises: Iterable[_OfPods], now: Iterable[_OfPods]
 ) -> Iterator[tuple[_OfPods, str]]:
-    """Yield what a smaller share of the pod interfaces has than before, each with a sentence."""
+    """Yield each promise that holds for a smaller share of pods than before, with a sentence."""
     carried = {one.subject: one.carried for one in now}
     present, before = dict(or_empty(case.now.pods)), dict(case.contract.pods)
     for promised in promises:
         has, there = carried.get(promised.subject, 0), present.get(promised.pods, 0)
-        # A pod that comes between the reads of links and programs is in one of them alone.
+        # A pod that starts between the reads of links and programs appears in only one.
         base = max(before.get(promised.pods, promised.carried), promised.carried)
-        # Those of another container engine never have it, and are a larger share once drained.
+        # Another engine's containers never have it, and their share grows after a drain.
         bare = there - has
         are_others = bare <= base - promised.carried and (has > bare or not case.may_get_pods)
         if has * base < promised.carried * there and not are_others:
@@ -117,7 +117,7 @@ def _uncovered(
 
 
 def _words(promised: PodRole | PodRoutes | PodRules) -> tuple[str, str]:
-    """Return what pods have, and on which of them it is."""
+    """Return the two parts of the sentence: what the pods should have, and on which pods."""
     if isinstance(promised, PodRole):
         return f"eBPF {promised.role.program}", f"{promised.pods} {promised.role.direction}"
     what = "a route"

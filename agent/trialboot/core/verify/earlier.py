@@ -1,7 +1,7 @@
-"""Remembers what failed earlier in this boot, so that it does not pass because it is gone.
+"""Remembers what failed earlier in this boot, so that a check cannot pass because it is gone.
 
-A pod without its program may be deleted, a device without its route unplugged: then nothing shows
-whether the fault is still there. Only something of the same kind that is whole now does.
+A pod that lacks its program may be deleted, and a device that lacks its route may be unplugged.
+Then nothing shows whether the fault persists. Only a healthy object of the same kind clears it.
 """
 
 from collections.abc import Sequence
@@ -21,13 +21,13 @@ class BrokenPromise(NamedTuple):
 
     check: str
     subject: str
-    """As the contract names it."""
+    """Its subject in the contract."""
     lasts: bool = True
-    """Seen twice in a row: a single sample may show a pod that is being made or deleted."""
+    """Seen twice in a row. A single sample may show a pod that is being created or deleted."""
 
 
 def failures_of(verdict: Verdict | None) -> tuple[BrokenPromise, ...]:
-    """Return what did not hold at the last verdict on this boot; None if there was none."""
+    """Return the promises broken at this boot's last verdict; `verdict` is None without one."""
     checks = verdict.checks if verdict else ()
     return tuple(
         BrokenPromise(check.name, subject) for check in checks for subject in _failing(check)
@@ -35,14 +35,14 @@ def failures_of(verdict: Verdict | None) -> tuple[BrokenPromise, ...]:
 
 
 def _failing(check: Check) -> tuple[str, ...]:
-    """Return what is broken by a check. An agent that has not started yet has not failed."""
+    """Return the subjects that a check found broken. An agent yet to start has not failed."""
     return () if check.name == CheckName.AGENTS and not check.may_recover else check.broken
 
 
 def follow(
     known: Sequence[BrokenPromise], checks: Sequence[Check], case: Case, cni: Cni
 ) -> tuple[BrokenPromise, ...]:
-    """Return the failures that nothing has shown to be repaired, by one more sample."""
+    """Update the known failures with one more sample; return those not shown to be repaired."""
     before = {(failure.check, failure.subject) for failure in known}
     now = {
         (check.name, subject)
@@ -55,7 +55,7 @@ def follow(
     if not rest:
         return tuple(failing)
     promised = {promise.subject: promise for promise in promises_of(case.contract)}
-    # An agent that runs, and has not yet for as long as one that stays up, shows nothing either.
+    # A running agent that is younger than LOOPING_SECONDS does not prove a repair either.
     young = {
         f"agent: {agent.name}" for agent in or_empty(cni.agents) if 0 < agent.age < LOOPING_SECONDS
     }
@@ -71,9 +71,9 @@ def follow(
 def keep_undecided(
     checks: Sequence[Check], failures: Sequence[BrokenPromise]
 ) -> tuple[Check, ...]:
-    """Return the checks; one that passes with a failure that nothing shows any more is undecided.
+    """Return the checks, but undecided where an earlier failure can no longer be examined.
 
-    An agent that was in a crash loop becomes old enough by itself.
+    For an agent that was in a crash loop, this ends by itself once the agent is old enough.
     """
     return tuple(
         _opened(check, [f.subject for f in failures if f.check == check.name and f.lasts])

@@ -1,4 +1,4 @@
-"""Defines the facts that a verdict on a boot is made from: the network, and who makes it."""
+"""Defines the facts that a verdict is made from: the network, and the CNI that sets it up."""
 
 from typing import Final, TypeVar
 
@@ -18,7 +18,7 @@ _NO_PODS: Final = Unknown("pods were not counted")
 
 
 def or_empty(part: tuple[_T, ...] | Unknown) -> tuple[_T, ...]:
-    """Return a part, empty where it is unknown: for notes, or beside a check that reports it."""
+    """Return a part, or () if it is unknown. Only for notes, or if another check reports that."""
     return () if isinstance(part, Unknown) else part
 
 
@@ -65,7 +65,7 @@ class Tunnel:
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
 class Gateway:
-    """A default gateway that somebody on this host has asked for its MAC in this boot."""
+    """A default gateway whose MAC this host has tried to resolve in this boot."""
 
     link: str
     address: str
@@ -104,8 +104,8 @@ class Route:
     kind: str
     """rtm_type by name: `unicast`, `local`, `blackhole` ..."""
     more: tuple[str, ...] = ()
-    """What else makes this route, in the words of ip-route(8). An attribute that nobody here
-    understands is `attribute NUMBER VALUE`. Ids, times and the order of routes are left out."""
+    """Its extra attributes, in the syntax of ip-route(8). One that trialboot does not understand
+    is `attribute NUMBER VALUE`. Ids, times and the order of routes are left out."""
     expires: bool = False
     """It goes away unless it is renewed, like the IPv6 prefixes that a router advertises."""
 
@@ -124,7 +124,7 @@ class Rule:
     table: int
     action: str
     more: tuple[str, ...] = ()
-    """What else makes it, in the words of ip-rule(8): `not`, `suppress_prefixlength 0`."""
+    """Its extra attributes, in the syntax of ip-rule(8): `not`, `suppress_prefixlength 0`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)

@@ -1,9 +1,9 @@
-"""Tells which programs of its compiled objects a CNI has loaded: only these matter to the node.
+"""Finds which programs of its compiled objects a CNI has loaded; only these matter.
 
-Cilium leaves objects of earlier settings behind, compiles one that is never loaded
-(`bpf_alignchecker.o`), and does not load the tail calls that its settings never reach. Others have
-an object for each mix of settings in their image, and many of those share programs: the load test
-has no time for all.
+Cilium leaves objects from earlier settings behind, compiles one that is never loaded
+(`bpf_alignchecker.o`), and does not load the tail calls that its settings never reach. Other CNIs
+ship an object for each combination of settings, and many of those share programs. The load test
+has no time to load them all.
 """
 
 from collections.abc import Collection, Iterable, Sequence
@@ -17,7 +17,7 @@ XDP: Final = 6  # BPF_PROG_TYPE_XDP
 XDP_OBJECT: Final = "bpf_xdp.o"
 _OF_NETWORKS: Final = frozenset({3, XDP, 9, 18})  # tc, XDP, sockets of a cgroup, their addresses
 _ENTRIES: Final = frozenset(PROGRAMS)
-"""Programs that are attached: without one of them, no other program of the object is reached."""
+"""Entry points: unless one of them is attached, no other program of the object is reached."""
 _TAIL_CALL: Final = "tail_"
 _OF_PODS: Final = frozenset({"cil_from_container", "handle_xgress"})
 """Programs that are loaded only while there are pods (cilium/cilium: bpf/bpf_lxc.c, 1.10 on)."""
@@ -41,7 +41,7 @@ def programs_in_use(
 ) -> frozenset[str] | None:
     """Return which of the programs that an object declares are loaded.
 
-    None where it cannot be told: a program has no name, there is no pod, or the object has a
+    None if that cannot be determined: a program has no name, there is no pod, or the object has a
     program that may be loaded only for a moment.
     """
     is_xdp = object_name.endswith(XDP_OBJECT)
@@ -70,10 +70,10 @@ def _may_be_absent(program: str) -> bool:
 
 
 def fewest_objects(objects: Sequence[KeptObject]) -> tuple[KeptObject, ...]:
-    """Return few objects that hold all programs in use, those that hold most of them first.
+    """Return a small set of objects that hold all programs in use, those with the most first.
 
-    What was compiled on this node stays, before all others: its constants differ, too. So does an
-    object of which it is not known what is in use.
+    Objects that were compiled on this node are always kept, and come before the others, because
+    their constants differ too. The same goes for an object whose programs in use are not known.
     """
     told = [one for one in objects if one.used and one.shipped]
     chosen = _cover(told)
@@ -89,7 +89,7 @@ def fewest_objects(objects: Sequence[KeptObject]) -> tuple[KeptObject, ...]:
 def _cover(objects: Sequence[KeptObject]) -> list[KeptObject]:
     """Choose the object that holds most of the missing programs, until none is missing.
 
-    Of several, it is the one with the fewest programs that nobody uses.
+    In a tie, the object with the fewest unused programs wins.
     """
     chosen: list[KeptObject] = []
     missing = _tags(objects)

@@ -1,4 +1,4 @@
-"""Turns the checks of many moments into a verdict, once the node had time to settle."""
+"""Turns a series of samples into a verdict, once the node has had time to settle."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
@@ -16,7 +16,7 @@ from trialboot.core.verify.verdict import (
 from trialboot.core.words import Outcome
 
 OVERTIME: Final = 150.0
-"""Seconds after the deadline for what may still recover: an agent that was just restarted."""
+"""Extra seconds after the deadline for what may still recover, such as a just-restarted agent."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,7 +36,7 @@ class Patience:
     minimum_settle: float = 40.0
     """There is no verdict before this."""
     settle: float = 20.0
-    """Two equal passing samples must lie this far apart."""
+    """Two equal passing samples must be this far apart."""
     deadline: float = 600.0
     """From here on the verdict is made from what is known."""
 
@@ -44,10 +44,11 @@ class Patience:
 def judge_samples(samples: Sequence[Sample], patience: Patience) -> Verdict | None:
     """Return the verdict from the samples so far, oldest first; None while more are needed.
 
-    Sound needs passing samples that did not change over `settle` seconds. Worse needs a conclusive
-    failure, a refused program that was missing for as long, or at the deadline something that was
-    broken for as long. What the checks waited for, and did not come by then, is no fault. What may
-    recover gets `OVERTIME`; all else at the deadline is unsure.
+    Sound needs passing samples that did not change for `settle` seconds. Worse needs a conclusive
+    failure, a refused program that was missing for `settle` seconds, or, at the deadline,
+    something that was broken for that long. It is not a fault if something that a check waited for
+    has not appeared by then. A check that may recover gets `OVERTIME`. Anything else at the
+    deadline is unsure.
     """
     latest = samples[-1]
     if latest.at < patience.minimum_settle:
@@ -78,8 +79,8 @@ def _lasts(samples: Sequence[Sample], patience: Patience, holds: Callable[[Sampl
 def _has_settled(samples: Sequence[Sample], patience: Patience) -> bool:
     """Return whether all samples of the last `settle` seconds pass, with the same states.
 
-    Notes may change: pods and other programs come and go. An agent may have become old enough in
-    the last one.
+    Notes may change: pods and other programs come and go. It is enough if an agent reaches its
+    minimum age in the last sample.
     """
     latest = samples[-1].checks
     if any(check.answer is not CheckAnswer.PASS for check in latest):
@@ -96,14 +97,14 @@ def _has_settled(samples: Sequence[Sample], patience: Patience) -> bool:
 
 
 def _is_well(check: Check) -> bool:
-    """Return whether nothing speaks against the boot but the youth of an agent."""
+    """Return whether a check passes, or is undecided only because an agent is too young."""
     return check.answer is CheckAnswer.PASS or (
         check.answer is CheckAnswer.NO_VERDICT and check.may_recover
     )
 
 
 def _may_recover(samples: Sequence[Sample]) -> bool:
-    """Return whether nothing fails but what may recover, now or in an earlier sample."""
+    """Return whether a check may recover, now or in an earlier sample, and nothing else fails."""
     well = all(
         c.answer is CheckAnswer.PASS or c.waits or c.may_recover for c in samples[-1].checks
     )
@@ -113,12 +114,12 @@ def _may_recover(samples: Sequence[Sample]) -> bool:
 def _judge_at_deadline(samples: Sequence[Sample], patience: Patience) -> Verdict:
     """Judge a node that has not settled: worse only if the same thing was broken all along.
 
-    On a node whose pods come and go, any single sample may show one that is being made.
+    On a node whose pods come and go, any single sample may show a pod that is being created.
     """
     latest = samples[-1]
     if _has_settled([_without_waiting(sample) for sample in samples], patience):
         return _sound(_without_waiting(latest))
-    # Slow checks may lie between two samples: a single one never fills the settling time.
+    # Slow checks may run between two samples, but one sample never fills the settling time.
     since = max(s.at for s in samples if latest.at - s.at >= patience.settle)
     window = [sample for sample in samples if sample.at >= since]
     if set.intersection(*(broken_by(sample.checks) for sample in window)):
@@ -137,7 +138,7 @@ def _judge_at_deadline(samples: Sequence[Sample], patience: Patience) -> Verdict
 
 
 def _without_waiting(sample: Sample) -> Sample:
-    """Return the sample as if nothing were waited for; what did not come was not tried."""
+    """Return the sample with its waiting checks passed, and what they awaited as not tried."""
     checks = tuple(_not_come(check) if check.waits else check for check in sample.checks)
     return replace(sample, checks=checks)
 
@@ -173,11 +174,11 @@ def _worse(sample: Sample) -> Verdict:
     )
 
 
-# --- the answers that are told ------------------------------------------------------------------
+# --- the answers that are reported --------------------------------------------------------------
 
 
 def with_true_answers(verdict: Verdict) -> Verdict:
-    """Return a verdict in which no check passes that has not tried all that was to be tried."""
+    """Return the verdict with `no_verdict` for each passing check that was idle or incomplete."""
     checks = tuple(map(_answered, verdict.checks))
     if verdict.outcome is not Outcome.SOUND:
         return replace(verdict, checks=checks)
@@ -195,7 +196,7 @@ def with_true_answers(verdict: Verdict) -> Verdict:
 
 
 def _answered(check: Check) -> Check:
-    """Return a check without a pass that it has not earned."""
+    """Return the check with `no_verdict` instead of `pass` if it was idle or incomplete."""
     told = replace(check, idle="", untried=())
     if check.answer is not CheckAnswer.PASS or not (check.idle or check.untried):
         return told

@@ -1,6 +1,7 @@
 """Decides whether a change has to wait for the contract that its trial would be judged by.
 
-Without one a trial proves nothing: a kernel under which no pod gets a network would be blessed.
+Without a contract a trial proves nothing: a kernel that leaves all pods without a network would be
+blessed.
 """
 
 from datetime import datetime, timedelta
@@ -30,7 +31,7 @@ def unlearned_of(why: str, cni: Cni, now: datetime) -> Unlearned:
     seconds = STABLE_SECONDS - min(agent.age for agent in young)
     if any((agent.restarts or 0) >= RESTARTS_THAT_PROVE for agent in young):
         return Unlearned(why=f"{why}, and is restarted again and again", seconds=seconds)
-    minute = now + timedelta(seconds=seconds + 60)  # of which the seconds are cut off
+    minute = now + timedelta(seconds=seconds + 60)  # rounds up: the seconds are cut off
     return Unlearned(why=why, seconds=seconds, until=minute.strftime("%H:%M UTC"))
 
 
@@ -41,7 +42,7 @@ def why_no_trial(
 ) -> str:
     """Return why no change can be tried before a contract is learned; empty if one can.
 
-    `contracts` are the newest first. A host without a pod network waits for nothing.
+    `contracts` are sorted newest first. A host without a pod network does not wait.
     """
     if isinstance(contracts, Unknown):
         return f"what this node's network promises is lost ({contracts.why}): {_FORGET}"
@@ -65,7 +66,7 @@ def why_no_trial(
 def is_replaced(contract: Contract, cni: Cni) -> bool:
     """Return whether another CNI has taken the place of the one that was learned.
 
-    While agents of that one still run, the new configuration may be a mistake.
+    It has not while agents of the learned CNI still run: the new configuration may be a mistake.
     """
     own = {*contract.cni.agents} - {*SERVICE_PROXIES, *KUBELETS}
     if isinstance(cni.agents, Unknown) or not _is_older_than_cni(contract, cni.configuration):
@@ -74,5 +75,5 @@ def is_replaced(contract: Contract, cni: Cni) -> bool:
 
 
 def _is_older_than_cni(contract: Contract, now: CniConfiguration | Unknown | None) -> bool:
-    """Return whether another CNI makes the pod network now, or there was none before."""
+    """Return whether the configured CNI differs from the contract's, or the contract has none."""
     return isinstance(now, CniConfiguration) and now.plugins[:1] != contract.cni.plugins[:1]

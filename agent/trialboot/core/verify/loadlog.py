@@ -1,4 +1,4 @@
-"""Finds in the log of libbpf why an object was not loaded: refused by the kernel, or not known."""
+"""Reads from libbpf's log why an object was not loaded: refused by the kernel, or unknown."""
 
 from collections.abc import Mapping, Sequence
 from typing import Final
@@ -8,12 +8,12 @@ from trialboot.core.regex import regex
 from trialboot.core.verify.loadtest import RefusedProgram
 
 LINES_KEPT: Final = 6
-"""The last lines of the verifier's log are stored, this many."""
+"""How many lines from the end of the verifier's log are stored."""
 
 REFUSALS: Final = frozenset(
     {"E2BIG", "EINVAL", "EACCES", "EPERM", "EOPNOTSUPP", "ENOTSUPP", "EFAULT"}
 )
-"""Errors of PROG_LOAD that, with a verifier's log, neither time nor more memory would change."""
+"""Errors of PROG_LOAD that, given a verifier log, neither time nor more memory would cure."""
 
 # libbpf 1, then 0.5; from 1.6 on it writes the errno itself.
 _FAILED: Final = (
@@ -22,7 +22,7 @@ _FAILED: Final = (
 )
 _PROGRAM: Final = regex(r"libbpf: failed to load program '(?P<program>.*)'")
 _PER_FUNCTION: Final = regex(r"subprog \d+ \(.*\) \w+ insns_self ")
-"""Statistics of Linux 7.3: a line for each function, all behind the reason."""
+"""Statistics of Linux 7.3: one line for each function, all after the reason."""
 _UNRESOLVED: Final = "<invalid CO-RE relocation>"
 _LONGEST_LINE: Final = 400
 
@@ -47,9 +47,9 @@ def parse_failure(messages: Sequence[str], names: Mapping[str, str]) -> RefusedP
 def judge_failure(
     program: str, error: str, log: tuple[str, ...], *, words: str
 ) -> RefusedProgram | Unknown:
-    """Return whether a program that was not loaded is refused, from the verifier's own log.
+    """Decide from the verifier's log whether a program that failed to load was refused.
 
-    `error` is the errno's name, and `words` what people call it.
+    `error` is the errno's name, and `words` is its description.
     """
     if error not in REFUSALS:
         return Unknown(f"{program} was not loaded: {words}")
@@ -79,7 +79,7 @@ def _last_failure(lines: Sequence[str]) -> tuple[str, str] | None:
 
 
 def _verifier_log(lines: Sequence[str]) -> list[str]:
-    """Return the lines between the marks of the last verifier log."""
+    """Return the lines between the BEGIN and END markers of the last verifier log."""
     log: list[str] = []
     inside = False
     for line in lines:

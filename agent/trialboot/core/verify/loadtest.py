@@ -1,8 +1,8 @@
 """Judges the load test: whether this kernel accepts the CNI's compiled programs, as another did.
 
 An object is evidence only if the same loader could load it on the kernel that it was kept on, and
-only a program that the kernel's verifier refuses counts as refused. Whatever else goes wrong is
-`Unknown(why)`, so that no healthy kernel is blamed.
+only a program that the kernel's verifier refuses counts as refused. Any other failure is
+`Unknown(why)`, so that a healthy kernel is never blamed.
 """
 
 import re
@@ -18,14 +18,14 @@ from trialboot.core.verify.verdict import Check, CheckAnswer
 _LOG_LINES_SHOWN: Final = 3
 _NAMES_SHOWN: Final = 4
 _CNI_CHECKS: Final = frozenset({CheckName.ROLES, CheckName.PODS, CheckName.AGENTS})
-"""Checks that pass together only where the CNI has loaded what it needs."""
+"""Checks that all pass only if the CNI has loaded what it needs."""
 _STATISTICS: Final = ("processed ", "insns processed ", "verification time ", "stack depth ")
 _LIMIT: Final = 1_000_000
-"""Instructions that the verifier looks at: BPF_COMPLEXITY_LIMIT_INSNS of kernel/bpf/verifier.c."""
+"""The verifier's limit, in instructions: BPF_COMPLEXITY_LIMIT_INSNS of kernel/bpf/verifier.c."""
 _NOTED: Final = 100_000
-"""Programs above this get a note."""
+"""Programs with more verified instructions than this get a note."""
 _WARNED: Final = 400_000
-"""The next kernel may refuse programs above this."""
+"""The next kernel may refuse programs with more verified instructions than this."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
@@ -74,11 +74,11 @@ class KeptObject:
     """SHA-256, and the file name of the copy."""
     size: int
     shipped: bool
-    """It is part of the CNI's image, so the next boot has it again: not compiled on this node."""
+    """It is part of the CNI's image, not compiled on this node, so the next boot has it too."""
     control: Result
     used: tuple[AcceptedProgram, ...] = ()
-    """The programs that the CNI had loaded when it was kept. Without any, of an object that was
-    compiled on this node, it is not known: then all count."""
+    """The programs that the CNI had loaded when the object was kept. For an object compiled on
+    this node, empty means unknown, and then all programs count."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -98,7 +98,7 @@ class Manifest:
     version: str
     """From /proc/version: two builds of one release differ in it."""
     seen: str
-    """SHA-256 over all objects that were found: while it is the same there is nothing to keep."""
+    """SHA-256 over all objects that were found. While it is unchanged, nothing new is kept."""
     objects: tuple[KeptObject, ...]
     left_out: tuple[str, ...] = ()
     """A sentence for each thing that was found and not kept."""
@@ -123,7 +123,7 @@ class LoadTest:
     objects: tuple[Tried, ...] = ()
     probes: tuple[Probe, ...] = ()
     not_needed: str = ""
-    """Why nothing had to be loaded; empty where something had to."""
+    """Why nothing had to be loaded; empty if the test was needed."""
     seconds: float = 0.0
 
 
@@ -132,17 +132,17 @@ class Refusal:
     """A program that a kernel's verifier refuses."""
 
     name: str
-    """Of the object that it is in."""
+    """The name of the object that contains the program."""
     digest: str
     program: str
     error: str
     log: str
     doubt: str = ""
-    """Why the refusal proves nothing; empty where it is conclusive."""
+    """Why the refusal proves nothing; empty if it is conclusive."""
 
 
 def why_no_evidence(kept: KeptObject) -> Unknown | None:
-    """Return why a refusal of this object would prove nothing; None if it would."""
+    """Return why a refusal of this object would prove nothing; None if it would be evidence."""
     if isinstance(kept.control, Unknown):
         return kept.control
     if isinstance(kept.control, RefusedProgram):
@@ -162,7 +162,7 @@ def why_none_kept(manifest: Unknown | None) -> str:
 def load_check(
     manifest: Manifest | Unknown | None, test: LoadTest | Unknown | None, boot: BootId
 ) -> Check:
-    """Judge this boot by its load test. What could not be tested speaks against no boot."""
+    """Judge this boot by its load test. What could not be tested does not count against it."""
     passed = Check(name=CheckName.LOAD, answer=CheckAnswer.PASS)
     if isinstance(manifest, Unknown):
         return replace(passed, untried=(f"load test: {why_none_kept(manifest)}",))
@@ -181,7 +181,7 @@ def load_check(
 
 
 def untried_objects(manifest: Manifest, test: LoadTest | Unknown | None, boot: BootId) -> str:
-    """Return which objects the running kernel was not asked about, and why; empty if none."""
+    """Return which objects were not tried on the running kernel, and why; empty if all were."""
     if manifest.boot == boot or (isinstance(test, LoadTest) and test.not_needed):
         # The kernel that runs is the one on which they were kept.
         return untried_words([(kept.name, kept.control) for kept in manifest.objects])
@@ -212,10 +212,10 @@ def _listed(names: Iterable[str]) -> str:
 
 
 def excuse_refusal(check: Check, others: Iterable[Check], *, changed: bool) -> Check:
-    """Turn a refusal into a note where the CNI does not need the refused program.
+    """Turn a refusal into a note if the CNI does not need the refused program.
 
-    That is so if the CNI was changed since its objects were kept, or if its own checks pass: an
-    agent compiles its programs anew for the kernel that runs.
+    That is the case if the CNI was changed since its objects were kept, or if its own checks pass:
+    an agent recompiles its programs for the running kernel.
     """
     whole = {c.name for c in others if c.answer is CheckAnswer.PASS} >= _CNI_CHECKS
     if check.answer is CheckAnswer.PASS or not (changed or whole):
@@ -260,7 +260,7 @@ def refusals(manifest: Manifest | None, test: LoadTest) -> tuple[Refusal, ...]:
 
 
 def _doubt(manifest: Manifest, test: LoadTest, digest: str, program: str) -> str:
-    """Return why the refusal of a program proves nothing; empty where it is conclusive."""
+    """Return why the refusal of a program proves nothing; empty if it is conclusive."""
     kept = next((one for one in manifest.objects if one.digest == digest), None)
     if kept is None or why_no_evidence(kept):
         return "it is no evidence: the kernel it was kept on is not known to have taken it"
@@ -296,7 +296,8 @@ def _headroom_notes(test: LoadTest) -> Iterator[str]:
 def headroom_note(program: str, instructions: int) -> str:
     """Return a note on a program that is near the verifier's limit; empty for one that is not.
 
-    It is never judged: swings of two to five times between kernels were measured, also downwards.
+    It is never judged, because counts were measured to differ two to five times between kernels,
+    in both directions.
     """
     if instructions <= _NOTED:
         return ""
@@ -305,7 +306,7 @@ def headroom_note(program: str, instructions: int) -> str:
 
 
 def _probe_notes(manifest: Manifest, test: LoadTest) -> Iterator[str]:
-    """Yield a note for each feature that this kernel refuses, and the one before had."""
+    """Yield a note for each feature that this kernel refuses and the previous one accepted."""
     had = {probe.name for probe in manifest.probes if isinstance(probe.result, Accepted)}
     for probe in test.probes:
         if isinstance(probe.result, RefusedProgram) and probe.name in had:

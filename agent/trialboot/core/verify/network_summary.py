@@ -1,7 +1,7 @@
 """Summarises one sample of the network in terms that stay the same over a healthy reboot.
 
-No ids, interface indexes, priorities or mechanisms. A part that could not be read is Unknown, and
-the others are not.
+A summary has no ids, interface indexes, priorities or mechanisms. A part that could not be read is
+Unknown; the other parts are not affected.
 """
 
 from collections import Counter
@@ -50,7 +50,7 @@ class NetworkSummary:
     """How each role is attached (tc, tcx, netkit ...): a note, never judged."""
     pod_roles: tuple[PodRole, ...] | Unknown
     pods: tuple[tuple[str, int], ...] | Unknown
-    """Interfaces present, by class of pod."""
+    """The number of interfaces, by class of pod."""
     links: tuple[NodeLink, ...] | Unknown
     mac_origins: tuple[MacOrigins, ...]
     routes: tuple[NodeRoute, ...] | Unknown
@@ -64,7 +64,7 @@ class NetworkSummary:
     gateways: tuple[LinkGateway, ...] | Unknown
     pod_ports: tuple[PodPorts, ...]
     addresses: tuple[str, ...]
-    """The node's own: those of the links that its default routes use."""
+    """The node's own addresses: those on the links that its default routes use."""
 
 
 def summary_of(
@@ -72,8 +72,8 @@ def summary_of(
 ) -> NetworkSummary:
     """Summarise a sample.
 
-    `young` are links that no earlier sample had: a CNI takes a moment to attach to a new pod, so
-    they are left out. `own` are links that were the node's own before.
+    `young` are links that no earlier sample had. They are left out, because a CNI takes a moment
+    to attach to a new pod. `own` are links that belonged to the node itself before.
     """
     own |= route_summary.uplinks_of(network)
     known_links = {link.name: _class_of(link, own) for link in or_empty(network.links)}
@@ -136,9 +136,9 @@ def _count(kind: Callable[..., _T], links: Iterable[str]) -> tuple[_T, ...]:
 def _placed(
     attachments: Iterable[Attachment], class_of: PodClass
 ) -> Iterator[tuple[str | None, Role, Attachment]]:
-    """Yield the class of pods that each attachment is on, None for the node, and its role there.
+    """Yield each attachment with its class of pods (None for the node) and its role.
 
-    What comes and goes is left out: systemd's programs, tools, and probes of a CNI's start.
+    Transient programs are left out: those of systemd, of tools, and the probes of a starting CNI.
     """
     for one in attachments:
         device = one.place.removeprefix("dev:")
@@ -206,10 +206,10 @@ def _node_links(links: tuple[Link, ...], class_of: PodClass) -> tuple[NodeLink, 
 
 
 def _is_lasting(link: Link, bridges: set[str], plain: set[str]) -> bool:
-    """Return whether a link stays without pods: a bridge does if a port is a link of the node.
+    """Return whether a link exists without pods; a bridge does if it has a node link as a port.
 
-    A device below another plain one is a virtual function that speeds it up: a cloud replaces it
-    while it serves the host, and nothing is lost (netvsc, net_failover).
+    A device whose master is a plain device is a virtual function that accelerates the master. A
+    cloud replaces it during host maintenance, and nothing is lost (netvsc, net_failover).
     """
     if link.kind == "bridge":
         return link.name in bridges

@@ -1,6 +1,6 @@
-"""The operator's own checks: the answer of each, from its exit code, and of all together.
+"""Judges the operator's own checks: each one by its exit code, and all of them together.
 
-The folders are greenboot's, the exit codes those of monitoring plugins (Nagios).
+The folders follow greenboot, and the exit codes follow monitoring plugins (Nagios).
 """
 
 from collections.abc import Iterable
@@ -32,20 +32,20 @@ class OperatorCheck:
     level: CheckLevel
     answer: CheckAnswer
     why: str = ""
-    """The reason of the answer; empty where it passed."""
+    """The reason for the answer; empty if it passed."""
     output: str = ""
-    """The end of what it wrote, made printable."""
+    """The end of its output, made printable."""
     seconds: float = 0.0
 
 
 def judge_result(
     name: str, level: CheckLevel, *, code: int | None, output: bytes, seconds: float
 ) -> OperatorCheck:
-    """Return the result of a check that has run; `code` is None for one that took too long.
+    """Return the result of a check that has run; `code` is None if it timed out.
 
-    Only 2 (CRITICAL) fails. With 1 (WARNING) a plugin reports that something works but is near a
-    limit, and a shell or Python that the script itself is broken: no reason to send a node back,
-    and none to trust it. Every other code is a fault of the check itself.
+    Only 2 (CRITICAL) fails. From a plugin, 1 (WARNING) means that something works but is near a
+    limit; from a shell or Python it means that the script itself is broken. Neither is a reason to
+    roll a node back, or to trust it. Every other code is a fault of the check itself.
     """
     answer = CheckAnswer.NO_VERDICT if code is None else _ANSWERS.get(code, CheckAnswer.NO_VERDICT)
     text = shown(output)

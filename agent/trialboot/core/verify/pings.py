@@ -1,7 +1,8 @@
 """Pings from the node to its own pods and to other nodes' tunnels, judged by earlier boots.
 
-Kubernetes wants the kubelet to reach each pod of its node, whatever the network policies say. So a
-node of which no pod answers any more has lost something, unless it has other pods now.
+Kubernetes requires that the kubelet can reach each pod of its node, regardless of network
+policies. So if no pod answers any more, something is broken, unless the node has different pods
+now.
 """
 
 from collections.abc import Iterable
@@ -14,21 +15,21 @@ from trialboot.core.language import Word
 from trialboot.core.verify.facts import Network
 
 _LINE: Final = "ping "
-"""Begins what is stored of a ping, beside the targets of the active proof."""
+"""The prefix that distinguishes a stored ping from a stored target of the active proof."""
 _TUNNELS: Final = frozenset({"vxlan", "geneve"})
 _ENOUGH_NODES: Final = 2
-"""So many known nodes must be silent: a single one may be down itself."""
+"""How many known nodes must be silent for a failure. A single one may be down itself."""
 
 
 class Group(Word):
-    """What is pinged; the words of the reasons."""
+    """What is pinged. The values are used in the reasons."""
 
     PODS = "pod of this node"
     NODES = "tunnel of another node"
 
 
 OTHER_NODES: Final = tuple(f"{Group.NODES} over {family}" for family in ("IPv4", "IPv6"))
-"""The kinds of pings whose silence may be that of the other nodes, as verdicts name them."""
+"""The kinds of pings that may fail because the other nodes are down, as verdicts name them."""
 _STORED: Final = {Group.PODS: "pods", Group.NODES: "nodes"}
 """Names on disk, which never change."""
 
@@ -41,15 +42,15 @@ class Ping:
     family: str
     """`IPv4` or `IPv6`."""
     names: tuple[str, ...]
-    """They tell its equal on another boot: programs that run in a pod, or a node's address."""
+    """What identifies it on another boot: the programs that run in a pod, or a node's address."""
     answered: bool
 
 
 def tunnel_ends(network: Network) -> tuple[str, ...]:
-    """Return addresses of other nodes that are reached through a tunnel, and only so.
+    """Return the addresses of other nodes that are reachable only through a tunnel.
 
-    flannel and Calico route each node's pods by the address that the tunnel has there, one of that
-    node's pod network. A gateway outside of it is reached without the tunnel.
+    flannel and Calico route each node's pods via the tunnel's address on that node, which is
+    inside that node's pod network. A gateway outside that network is reached without the tunnel.
     """
     links, routes, own = network.links, network.routes, network.addresses
     if isinstance(links, Unknown) or isinstance(routes, Unknown) or isinstance(own, Unknown):
@@ -70,7 +71,8 @@ def judge_pings(
 ) -> tuple[list[str], list[str], list[str]]:
     """Return what failed, what is undecided, and notes.
 
-    A group fails only if nothing in it answers, and its equals did on the last sound boot.
+    A group fails only if nothing in it answers, and the same pods or nodes answered on the last
+    sound boot.
     """
     failed, undecided, notes = [], [], []
     for (group, family), asked in _grouped(pings).items():
@@ -89,9 +91,9 @@ def judge_pings(
 
 
 def remembered_pings(pings: Iterable[Ping], before: tuple[str, ...]) -> tuple[str, ...]:
-    """Return lines for what a sound boot has shown to answer, and nowhere to be silent.
+    """Return a line for each name that answered on a sound boot, and was never silent in it.
 
-    What is known of a group stays while nothing of that group is there: on a drained node.
+    The earlier lines of a group are kept while the group has no members, as on a drained node.
     """
     groups = _grouped(pings)
     kept = [

@@ -6,11 +6,11 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.verify.facts import INET
 
 NOT_LEARNED: Final = ("not learned",)
-"""Instead of the words of a route or rule: 0.2.0 and older did not read them."""
+"""Replaces the extra attributes of a route or rule: 0.2.0 and older did not read them."""
 OWN_PODS: Final = "to this node's own pods"
-"""The destination of a route whose addresses are others after each start of the CNI."""
+"""The destination of a route whose addresses change with each start of the CNI."""
 _NOT: Final = "not"
-"""The word of a rule that stands before its selectors."""
+"""The keyword that precedes the selectors of an inverted rule."""
 
 
 class Promise:
@@ -22,12 +22,12 @@ class Promise:
 
     @property
     def subject(self) -> str:
-        """What it is about, without its values: so the operator's file names it."""
+        """What the promise is about, without its values. The operator's file uses this name."""
         return self.SUBJECT.format(self)
 
     @property
     def line(self) -> str:
-        """What it is about, and what was learned of that."""
+        """The subject, followed by the learned values."""
         return f"{self.subject}{self.VALUE.format(self)}"
 
 
@@ -120,7 +120,7 @@ class MacOrigins(Promise):
 
     @property
     def line(self) -> str:
-        """It has all origins that were seen."""
+        """The subject, followed by all origins that were seen."""
         return f"{self.subject}: {', '.join(self.origins)}"
 
 
@@ -142,7 +142,7 @@ class NodeRoute(Promise):
     gateway: str
     kind: str
     more: tuple[str, ...] = NOT_LEARNED
-    """What else makes it, in the words of ip-route(8)."""
+    """Its extra attributes, in the syntax of ip-route(8)."""
 
     def __str__(self) -> str:
         """Return it as ip-route(8) writes it."""
@@ -168,7 +168,7 @@ class NodeRule(Promise):
     table: int
     action: str
     more: tuple[str, ...] = NOT_LEARNED
-    """What else makes it, in the words of ip-rule(8): `not`, `suppress_prefixlength 0`."""
+    """Its extra attributes, in the syntax of ip-rule(8): `not`, `suppress_prefixlength 0`."""
 
     def __str__(self) -> str:
         """Return it as ip-rule(8) writes it."""
@@ -181,7 +181,7 @@ class NodeRule(Promise):
 
 
 def _ending(more: tuple[str, ...], family: int) -> str:
-    """Return the words of a route or rule that follow those of its fields."""
+    """Return the end of a route's or rule's line: its extra attributes, and a mark for IPv6."""
     learned = () if more == NOT_LEARNED else more
     words = "".join(f" {word}" for word in learned if word != _NOT)
     return words if family == INET else f"{words} (IPv6)"
@@ -223,8 +223,8 @@ class PodRules(_OfFamily):
     family: int
     carried: int
     way: str = ""
-    """`to` if the rules lead to the pods, `from` if there are only such that lead away from them.
-    Empty if any rule was counted: so did 0.2.0 and older."""
+    """`to` if the rules lead to the pods, `from` if there are only rules that lead away from them.
+    Empty if rules of either kind were counted, as 0.2.0 and older did."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
@@ -251,7 +251,7 @@ class Tunnels(Promise):
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
 class LinkGateway(_OfFamily):
-    """Whether a default gateway behind a link answers; one that nobody has asked is left out."""
+    """Whether a default gateway on a link answers. A gateway that was never asked is left out."""
 
     SUBJECT: ClassVar[str] = "gateway: {0.version} on {0.link}"
 
@@ -262,7 +262,7 @@ class LinkGateway(_OfFamily):
 
     @property
     def line(self) -> str:
-        """It has an answer or none."""
+        """The subject, followed by whether the gateway answers."""
         return f"{self.subject}: {'answers' if self.answers else 'silent'}"
 
 
@@ -271,7 +271,7 @@ class LinkGateway(_OfFamily):
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
 class PromisedSysctl(Promise):
-    """One sysctl and its values: several where pods of one class differ."""
+    """One sysctl and its values; there are several if pods of one class differ."""
 
     STORED_AS: ClassVar[str] = "Setting"
     SUBJECT: ClassVar[str] = "sysctl: {0.name}"
@@ -281,5 +281,5 @@ class PromisedSysctl(Promise):
 
     @property
     def line(self) -> str:
-        """It has all values that were seen."""
+        """The subject, followed by all values that were seen."""
         return f"{self.subject} = {' or '.join(self.values)}"

@@ -1,7 +1,7 @@
-"""Packets as a proof: targets that must be reachable from the pods, pings, and a check of both.
+"""Defines and judges the active proof: targets that pods must be able to reach, and pings.
 
 The other checks see what is attached, not whether packets arrive. Only this one notices a kernel
-that miscounts checksums of VXLAN, or drops packets from a pod to another node.
+that computes wrong VXLAN checksums, or drops packets from a pod to another node.
 """
 
 from collections import defaultdict
@@ -20,7 +20,7 @@ from trialboot.core.verify.verdict import NOT_TRIED, Check, CheckAnswer, check_o
 _WAY: Final = regex(r"(tcp|ping)://(?:\[([0-9a-f:.]+)\]|([0-9.]+))(?::([0-9]{1,5}))?")
 _MOST_PORT: Final = 65535
 TARGETS: Final = "targets from inside pods"
-"""The kind of packets that the operator's targets are, beside the kinds of pings."""
+"""The kind of traffic that goes to the operator's targets. The other kinds are pings."""
 
 
 class Means(Word):
@@ -30,7 +30,7 @@ class Means(Word):
     """A connection that is accepted or refused: either way packets went there and back."""
     PING = "ping"
     GATEWAY = "gateway"
-    """The pod's own gateway: by ping, or by ARP, where it answers nothing else."""
+    """The pod's own gateway: by ping, or by ARP if it answers nothing else."""
     SERVICE = "service"
     """The API server's Service: Kubernetes puts its address into each pod's environment."""
 
@@ -41,13 +41,13 @@ class Way:
 
     means: Means
     address: str = ""
-    """IPv4 or IPv6, no name: that would need DNS. Empty where it is read from a pod."""
+    """An IPv4 or IPv6 address; a name would need DNS. Empty if it is read from a pod."""
     port: int = 0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Target:
-    """One line of the operator's file: reached if one of its ways works."""
+    """One target from the configuration. It is reached if any of its ways works."""
 
     text: str
     ways: tuple[Way, ...]
@@ -60,7 +60,7 @@ class Reach:
     target: str
     reached: bool
     why: str = ""
-    """Why the last attempt failed; empty where it was reached."""
+    """Why the last attempt failed; empty if the target was reached."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -68,19 +68,19 @@ class Proof:
     """The result of trying all targets."""
 
     pods: tuple[str, ...]
-    """Kinds of the pods that were tried: `lxc*`, or the link of the health endpoint.
+    """The kinds of the pods that were tried: `lxc*`, or the link of the health endpoint.
 
-    Targets are tried from inside them; without targets they were only pinged.
+    Targets are tried from inside these pods. Without targets, the pods were only pinged.
     """
     reaches: tuple[Reach, ...] = ()
     pings: tuple[Ping, ...] = ()
-    """From the node itself: no pod sends anything for them."""
+    """Sent from the node itself, not from a pod."""
     untried: str = ""
-    """Why nothing was tried, where the operator has asked for no target."""
+    """Why nothing was tried. Set only if the operator has not enabled targets."""
 
 
 def parse_target(text: str) -> Target:
-    """Parse a target: one way, or several with blanks between. Raises `ValueError`.
+    """Parse a target: one way, or several separated by spaces. Raises `ValueError`.
 
     `gateway`, `service`, `tcp://ADDRESS:PORT`, `ping://ADDRESS`.
     """
@@ -99,7 +99,7 @@ def _way(word: str) -> Way:
             f"{word!r} is not «gateway», «service», «tcp://ADDRESS:PORT» or «ping://ADDRESS»"
         )
     means, bracketed, bare, digits = match.groups()
-    address = str(ip_address(bracketed or bare))  # its ValueError says enough
+    address = str(ip_address(bracketed or bare))  # its ValueError is clear enough
     port = int(digits or 0)
     if (means == Means.TCP) != (0 < port <= _MOST_PORT):
         raise ValueError(f"{word!r}: tcp takes a port from 1 to {_MOST_PORT}, ping takes none")
@@ -107,7 +107,7 @@ def _way(word: str) -> Way:
 
 
 def with_service(target: Target, service: Way | None) -> Target:
-    """Replace `service` by the address that a pod has for it, also in the text that is stored."""
+    """Replace `service` with the address that a pod has for it, in the stored text too."""
     if service is None or all(way.means is not Means.SERVICE for way in target.ways):
         return target
     ways = tuple(service if way.means is Means.SERVICE else way for way in target.ways)
@@ -115,10 +115,11 @@ def with_service(target: Target, service: Way | None) -> Target:
 
 
 def proof_check(proof: Proof | Unknown | None, before: tuple[str, ...] | Unknown | None) -> Check:
-    """Judge what was reached now by what was reached on the last sound boot (`remembered`).
+    """Compare what is reached now with what was reached on the last sound boot (`remembered`).
 
-    Only what was reached before can fail. That is no proof: it counts at the deadline, if it
-    lasts. `proof` is None if the operator wants no packets at all, `before` on a first boot.
+    Only a target that was reached before can fail. Such a failure is not conclusive: it counts at
+    the deadline, if it persists. `proof` is None if the operator wants no packets at all, and
+    `before` is None on a first boot.
     """
     passed = Check(name=CheckName.PROOF, answer=CheckAnswer.PASS)
     if proof is None:
@@ -149,9 +150,9 @@ def proof_check(proof: Proof | Unknown | None, before: tuple[str, ...] | Unknown
 
 
 def answers_of(proof: Proof, before: tuple[str, ...] | Unknown | None) -> dict[str, CheckAnswer]:
-    """Return an answer for each kind that was sent, by what came through on the last sound boot.
+    """Return an answer for each kind of traffic sent, compared with the last sound boot.
 
-    A kind of which nothing answers, and nothing is known from before, has no verdict.
+    A kind of ping has no verdict if nothing answers and too little is known from earlier boots.
     """
     known = () if before is None or isinstance(before, Unknown) else before
     found: dict[str, CheckAnswer] = {}
@@ -171,7 +172,7 @@ def answers_of(proof: Proof, before: tuple[str, ...] | Unknown | None) -> dict[s
 
 
 def remembered(proof: Proof, before: tuple[str, ...]) -> tuple[str, ...]:
-    """Return what a sound boot has reached; without a pod, the targets known before."""
+    """Return what a sound boot has reached. Without a pod, the earlier targets are kept."""
     pinged = remembered_pings(proof.pings, before)
     if proof.pods:
         targets = {reach.target for reach in proof.reaches if reach.reached}

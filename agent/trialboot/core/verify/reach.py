@@ -1,7 +1,7 @@
 """Checks whether anything answers in this boot: the default gateway, and the API server.
 
-A silent gateway is the node's own fault where it answered before. A silent API server may be down
-itself: such a boot is not blessed, and not left for that alone.
+A silent gateway is the node's own fault if it answered before. A silent API server may be down
+itself, so such a boot is not blessed, but it is not rolled back for that alone.
 """
 
 from collections.abc import Iterator
@@ -22,9 +22,9 @@ _OF_THE_NODE: Final = frozenset({"", "bond", "team", "vlan", "macvlan", "ipvlan"
 
 
 def gateways(case: Case) -> Check:
-    """Check that the default gateways answer that answered before.
+    """Check that the default gateways that answered before still answer.
 
-    One that nobody has asked in this boot says nothing.
+    A gateway that has not been asked in this boot is ignored.
     """
     now = case.now.gateways
     if isinstance(now, Unknown):
@@ -42,7 +42,7 @@ def gateways(case: Case) -> Check:
 
 
 def cluster_check(server: ApiServer | Unknown | None) -> Check:
-    """Check that the API server has answered in this boot; None where it is not asked."""
+    """Check that the API server has answered in this boot; `server` is None if it is not asked."""
     if isinstance(server, Unknown):
         why = f"it is not known whether the API server has answered in this boot: {server.why}"
         return check_of(CheckName.CLUSTER, undecided=[why])
@@ -58,11 +58,11 @@ def _silence(server: ApiServer) -> str:
 def excuse_waiting(
     verdict: Verdict, server: ApiServer | Unknown | None, contract: Contract, seen: Observation
 ) -> Verdict:
-    """Return `unsure` instead of `worse` where all that is missing waits for the control plane.
+    """Turn `worse` into `unsure` if everything that is missing depends on the control plane.
 
-    An agent that cannot ask its API server, or the etcd beside that, makes no device, route or
-    program. That says nothing about the kernel, unless the agent was refused something, or the
-    API server is this node's own. Other nodes that do not answer either may be down like it.
+    An agent that cannot reach its API server, or the etcd next to it, creates no device, route or
+    program. That says nothing about the kernel, unless the kernel refused the agent something, or
+    the API server runs on this node. Other nodes that do not answer may be down like the server.
     """
     if verdict.outcome is not Outcome.WORSE or not isinstance(server, ApiServer):
         return verdict
@@ -77,7 +77,7 @@ def excuse_waiting(
 
 
 def _made_by_agents(contract: Contract) -> Iterator[str]:
-    """Yield the subjects of all that the CNI's agents make once they know the cluster."""
+    """Yield the subjects of all that the CNI's agents create once they reach the cluster."""
     yield from (f"agent: {name}" for name in contract.cni.agents)
     for part in (
         contract.roles, contract.pod_roles, contract.remote_routes, contract.pod_routes,

@@ -27,14 +27,14 @@ _CONFIGURED: Final = frozenset({0, _STATIC, _DHCP})
 _ITS_GATEWAY: Final = _CONFIGURED | {_KERNEL, _BOOT}
 """Routes of other protocols are learned from routers, by advertisement or a routing daemon."""
 _LINK_PREFIXES: Final = ("fe80:", "ff00:")
-"""IPv6 link-local and multicast prefixes: each link has them, so they say nothing more."""
+"""IPv6 link-local and multicast prefixes. Every link has them, so they are ignored."""
 _HOST: Final = ("/32", "/128")
 TO: Final = "to"
 _FROM: Final = "from"
 OUTPUT: Final = "oif "
-"""How the words of a rule begin for packets that leave by a link."""
+"""The prefix of the rule attribute that names an outgoing link."""
 UNREAD: Final = "attribute "
-"""How the words of an attribute begin that nobody here understands."""
+"""The prefix of an attribute that trialboot does not understand."""
 
 
 # --- routes -------------------------------------------------------------------------------------
@@ -58,15 +58,15 @@ def _is_relevant(route: Route) -> bool:
     if route.table == _LOCAL_TABLE or route.protocol == _REDIRECT:
         return False
     if route.kind in _LOCAL_ROUTES and route.protocol == _KERNEL:
-        return route.destination == "default"  # Cilium's to its proxy: no address makes it
+        return route.destination == "default"  # Cilium's route to its proxy, not an address's
     return not route.destination.startswith(_LINK_PREFIXES)
 
 
 def _is_configured(route: Route) -> bool:
-    """Return whether the node's configuration makes a route; others lead to other nodes' pods.
+    """Return whether a route comes from the node's configuration; others lead to remote pods.
 
-    CNIs written in Go leave the protocol at «boot», and some set «kernel»: with a gateway, and no
-    default route, such a route leads to another node and disappears with it.
+    CNIs written in Go leave the protocol at «boot», and some set «kernel». If such a route has a
+    gateway and is not a default route, it leads to another node and disappears with that node.
     """
     if route.protocol in _CONFIGURED or route.destination == "default":
         return True
@@ -74,14 +74,14 @@ def _is_configured(route: Route) -> bool:
 
 
 def node_routes(network: Network, class_of: PodClass) -> tuple[NodeRoute, ...] | Unknown:
-    """Return the node's own routes, and one instead of all to the blocks of its own pods."""
+    """Return the node's own routes. Those to the blocks of its own pods are merged into one."""
     if isinstance(network.routes, Unknown):
         return network.routes
     if isinstance(network.addresses, Unknown):
         return Unknown(f"addresses: {network.addresses.why}")
     usual = _on_all(network.routes)
     own = (
-        # Which of several routers advertised itself last is no property of the node.
+        # Which of several routers advertised itself last is not a property of the node.
         r if r.protocol in _ITS_GATEWAY else replace(r, gateway="", more=())
         for r in network.routes
         if _is_relevant(r) and _is_configured(r) and class_of(r.link) is None
@@ -105,9 +105,9 @@ def node_routes(network: Network, class_of: PodClass) -> tuple[NodeRoute, ...] |
 
 
 def _on_all(facts: Iterable[Route | Rule]) -> Mapping[int, set[str]]:
-    """Return, by family, the attributes that all routes or rules have and nobody understands.
+    """Return, by family, the unknown attributes that all routes or rules have in common.
 
-    They tell how this kernel shows a route, and nothing about one.
+    They reflect how this kernel reports routes, and say nothing about any particular route.
     """
     shared: dict[int, set[str]] = {}
     for one in facts:
@@ -143,7 +143,7 @@ def own_blocks(network: Network) -> Counter[tuple[int, int]]:
 
 
 def is_in_own_block(network: Network, address: str) -> bool:
-    """Return whether an address belongs to this node's own pods; also where no route tells."""
+    """Return whether an address belongs to this node's own pods; True if no route shows them."""
     blocks = {
         r.destination for r in _to_own_blocks(network) if (":" in r.gateway) == (":" in address)
     }
@@ -155,8 +155,8 @@ def is_in_own_block(network: Network, address: str) -> bool:
 def _to_own_blocks(network: Network) -> Iterable[Route]:
     """Yield the routes to this node's own pods that have a gateway.
 
-    Cilium routes its own block too through the address of its device: the gateway is an address
-    of this node inside the block.
+    Cilium routes even its own block through the address of its device, so the gateway is an
+    address of this node inside the block.
     """
     own = {a.address.partition("/")[0] for a in or_empty(network.addresses)}
     return (
@@ -170,7 +170,7 @@ def _to_own_blocks(network: Network) -> Iterable[Route]:
 
 @lru_cache(maxsize=256)
 def _block_of(address: str, length: str) -> str:
-    from ipaddress import ip_network  # noqa: PLC0415  only for nodes that route so
+    from ipaddress import ip_network  # noqa: PLC0415  only nodes with such routes need it
 
     return str(ip_network(f"{address}/{length}", strict=False))
 
@@ -225,7 +225,7 @@ def node_rules(network: Network, class_of: PodClass) -> tuple[NodeRule, ...] | U
 
 
 def links_of(rule: Rule | NodeRule) -> tuple[str, ...]:
-    """Return the links that a rule names, those where packets come in and those where they go."""
+    """Return the incoming and outgoing links that a rule names."""
     leaving = (words.removeprefix(OUTPUT) for words in rule.more if words.startswith(OUTPUT))
     return (rule.input_link, *leaving)
 
@@ -250,11 +250,11 @@ def pod_rules(network: Network, class_of: PodClass) -> tuple[PodRules, ...] | Un
     """Count the pod interfaces whose address, known from their route, is named by a rule.
 
     AWS VPC CNI, and Cilium on ENIs, have a rule for each pod: `to 10.0.0.7/32 lookup main`. After
-    a boot the pods have other addresses, so these rules are judged by the share of pods that have
-    theirs. Only pods on a further interface also have a rule `from` their address, so that one is
-    judged where a CNI makes no other.
+    a boot the pods have different addresses, so these rules are judged by the share of pods that
+    have theirs. Only pods on a secondary interface also have a `from` rule, so `from` rules are
+    judged only if the CNI creates no `to` rules.
 
-    A rule leads to a pod only if it looks into the table that has the pod's route.
+    A rule leads to a pod only if it looks up the table that has the pod's route.
     """
     if isinstance(network.routes, Unknown):
         return network.routes

@@ -1,7 +1,7 @@
 """Checks of routes, policy routing rules and the permanent neighbours of overlays.
 
-The node's own routes must all be there; of those to other nodes some must be left. What comes and
-goes with pods, with the cloud's interfaces or with other nodes has an excuse.
+All of the node's own routes must be present, but only some of the routes to other nodes. A route
+that comes and goes with pods, with the cloud's interfaces or with other nodes is excused.
 """
 
 from collections import Counter
@@ -45,11 +45,11 @@ _EACH_ITS_OWN: Final = "each pod has a route of its own now"
 _PASSES_ON: Final = "such a route only passes on to the next rule"
 _LEFT: Final = "it leads to another node, which may have left"
 _BOOT: Final = 3
-"""RTPROT_BOOT: what routes have whose program names no protocol."""
+"""RTPROT_BOOT: the protocol of a route that was added without one."""
 _ADVERTISED: Final = 9
-"""RTPROT_RA: routes that any router of the local network offers, to wherever it likes."""
+"""RTPROT_RA: routes that any router on the local network may advertise, to any destination."""
 _OF_PODS: Final = frozenset({"veth", "openvswitch"})
-"""Kinds of devices, beside bridges of pods, through which a node reaches its own pods."""
+"""Kinds of devices, besides pod bridges, through which a node reaches its own pods."""
 _HOST: Final = frozenset({"32", "128"})
 """Prefix lengths of a single address."""
 _MTU: Final = "mtu "
@@ -79,7 +79,7 @@ def routes(case: Case) -> Check:
         for route in lost
     ]
     failed, notes = judge_missing(case, missing)
-    # 0.2.0 and older did not learn the one to the node's own pods.
+    # 0.2.0 and older did not learn the route to the node's own pods.
     new = [route for route in new if route.destination != OWN_PODS]
     notes += [f"new route {route}" for route in without_ignored(case, new)]
     to_others = [*_lost_remote(case), *_lost_peers(case, now)]
@@ -116,7 +116,7 @@ def _differences(
 
 
 def _bare(one: _Own) -> _Own:
-    """Return a route or rule with its fields alone."""
+    """Return a route or rule without its extra attributes (`more`)."""
     return replace(one, more=()) if one.more else one
 
 
@@ -128,9 +128,9 @@ def _words_by_fields(items: Iterable[_Own]) -> dict[_Own, list[tuple[str, ...]]]
 
 
 def _is_same(before: tuple[str, ...], now: tuple[str, ...]) -> bool:
-    """Return whether the further words of a route or rule say the same.
+    """Return whether the extra attributes of a route or rule are equivalent.
 
-    A newer kernel may show more of it: what is only new, and not understood, makes no difference.
+    A newer kernel may show more attributes, so those that are new and not understood are ignored.
     """
     if before == NOT_LEARNED:
         return True
@@ -139,9 +139,9 @@ def _is_same(before: tuple[str, ...], now: tuple[str, ...]) -> bool:
 
 
 def _route_excuse(case: Case, route: NodeRoute, beside: Collection[NodeRoute]) -> str:
-    """Return why a route of the node may be gone; empty where it may not.
+    """Return why a route of the node may be missing; empty if it must be present.
 
-    `beside` are the routes of its family that its link has in its table now.
+    `siblings` are the current routes with the same link, family and table.
     """
     if is_link_excused(case, route.link):
         return ITS_LINK
@@ -155,7 +155,7 @@ def _route_excuse(case: Case, route: NodeRoute, beside: Collection[NodeRoute]) -
 
 
 def _replacement(case: Case, route: NodeRoute, beside: Collection[NodeRoute]) -> str:
-    """Return what a node has instead of a lost route, if it does the same; else ""."""
+    """Return why a lost route counts as replaced by an equivalent one; empty if it does not."""
     if route.destination == OWN_PODS:
         pods = Counter(dict(or_empty(case.now.pods)))
         of_family = (routes for routes in case.now.pod_routes if routes.family == route.family)
@@ -172,7 +172,7 @@ def _replacement(case: Case, route: NodeRoute, beside: Collection[NodeRoute]) ->
 
 
 def _is_advertised(case: Case, route: NodeRoute) -> bool:
-    """Return whether a route is to an IPv6 subnet of a link that has its subnets from a router."""
+    """Return whether a route leads to an IPv6 subnet on a link with router-advertised subnets."""
 
     def is_subnet(one: NodeRoute | Route) -> bool:
         return one.family == INET6 and one.destination != "default" and not one.gateway
@@ -196,7 +196,7 @@ def _leads_to_own_pods(case: Case, name: str) -> bool:
 
 
 def _lost_remote(case: Case) -> Iterator[tuple[RemoteRoutes, str, bool]]:
-    """Yield the promised routes to other nodes of which none is left, for `_judge_none_left`."""
+    """Yield the promised kinds of routes to other nodes that are gone, for `_judge_none_left`."""
     own = own_blocks(case.network)
     left = {
         (r.family, r.protocol)
@@ -232,12 +232,13 @@ def _judge_none_left(
 ) -> tuple[list[Finding], list[str], list[str]]:
     """Return failures, notes and undecided sentences for routes or neighbours of other nodes.
 
-    `lost` has those of which none is left: the promise, its sentence, and whether it was replaced.
-    It was if its link, or another route of its family, is still there: a changed CNI may need no
-    more than that.
+    `lost` lists the promises with no entry left, each with its sentence and whether it was
+    replaced. It counts as replaced if its link, or another route of its family, is still there,
+    because a changed CNI may need no more than that.
 
-    There is one for each other node. If there was a single one, that node may have left the
-    cluster, so on trial nothing is proven. At rest it has left: no boot can have broken anything.
+    Each other node has one entry. If there was only one, that node may have left the cluster, so
+    on trial the check is undecided. Outside a trial the node is taken to have left, because no
+    boot can have broken anything.
     """
     failed, notes, undecided = [], [], []
     for promised, sentence, replaced in lost:
@@ -270,7 +271,7 @@ def rules(case: Case) -> Check:
 
 
 def _pod_rules(case: Case) -> tuple[PodRules, ...] | Unknown:
-    """Return the rules of pods, without those that lead from them where others led to them."""
+    """Return the rules of pods, without `from` rules where the contract promises `to` rules."""
     now = case.now.pod_rules
     if isinstance(now, Unknown):
         return now
@@ -279,10 +280,10 @@ def _pod_rules(case: Case) -> tuple[PodRules, ...] | Unknown:
 
 
 def _rule_excuses(case: Case, present: Iterable[NodeRule]) -> Callable[[NodeRule], str]:
-    """Return a function that tells why a rule may be gone; it returns "" where it may not.
+    """Return a function that explains why a rule may be missing; "" if it must be present.
 
-    A rule goes with its interface, with all that the table has to which it leads, and with the
-    subnet that it names.
+    A rule may disappear with its interface, with all routes of the table that it looks up, or with
+    the subnet that it names.
     """
     there = set(map(_bare, or_empty(case.now.routes)))
     lasting, tables, subnets = set(), set(), set()
@@ -307,7 +308,7 @@ def _rule_excuses(case: Case, present: Iterable[NodeRule]) -> Callable[[NodeRule
 
 
 def neighbours(case: Case) -> Check:
-    """Check that each overlay still knows other nodes, as neighbours and by its tunnels."""
+    """Check that each overlay still has neighbour and tunnel entries for other nodes."""
     now, tunnels = case.now.neighbours, case.now.tunnels
     promises: tuple[Neighbours | Tunnels, ...]
     promises = (*case.contract.neighbours, *case.contract.tunnels)

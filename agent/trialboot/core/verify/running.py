@@ -1,4 +1,4 @@
-"""Checks that what makes the network runs: services, processes, the CNI's own agents."""
+"""Checks that the network's services and processes, and the CNI's own agents, are running."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
@@ -32,9 +32,9 @@ _REFUSED: Final = regex(r"\bprog(?:ram)? '?(\w+)'?: ")
 """The program that a refusal names, as Cilium's loader and libbpf write it."""
 RESTARTS_THAT_PROVE: Final = 3
 STEADY_SECONDS: Final = 30.0
-"""Each agent has to have run for so long: one that crashes soon leaves a whole network behind."""
+"""How long each agent must have run. One that crashes early leaves an intact network behind."""
 LOOPING_SECONDS: Final = 120.0
-"""An agent that was restarted that often, and has run for less than this, is in a crash loop."""
+"""An agent younger than this, with `RESTARTS_THAT_PROVE` restarts or more, is in a crash loop."""
 
 
 def is_ill(unit: Unit) -> bool:
@@ -43,11 +43,11 @@ def is_ill(unit: Unit) -> bool:
 
 
 def unit_check(units: tuple[Unit, ...] | Unknown, refusals: Sequence[str]) -> Check:
-    """Check that the services that make the network run.
+    """Check that the services that the network depends on are running.
 
-    `refusals` are the lines of their logs, of this boot, that match `REFUSAL`. A decisive one is
-    conclusive if a service is down after many restarts; one that is merely not up yet fails only
-    at the deadline. Refusals of a service that runs do not matter any more.
+    `refusals` are their log lines from this boot that match `REFUSAL`. A decisive one is
+    conclusive if a service is down after many restarts. A service that is merely not up yet fails
+    only at the deadline. Refusals of a running service do not matter.
     """
     if isinstance(units, Unknown):
         return check_of(CheckName.UNITS, undecided=[f"services: {units.why}"])
@@ -66,7 +66,7 @@ def unit_check(units: tuple[Unit, ...] | Unknown, refusals: Sequence[str]) -> Ch
 
 
 def process_check(processes: tuple[Process, ...] | Unknown) -> Check:
-    """Check that the processes run that the operator named, such as a CNI's agent in its pod."""
+    """Check that the processes named by the operator run, such as a CNI's agent in its pod."""
     if isinstance(processes, Unknown):
         return check_of(CheckName.PROCESSES, undecided=[f"processes: {processes.why}"])
     missing = [f"no process {process.name} runs" for process in processes if not process.count]
@@ -77,9 +77,9 @@ def process_check(processes: tuple[Process, ...] | Unknown) -> Check:
 def agent_check(promise: CniPromise, cni: Cni, pin: tuple[str, ...] = ()) -> Check:
     """Check that the CNI's agents run and stay up, and that the kernel did not refuse them.
 
-    A decisive refusal is conclusive if its agent was restarted again and again and does not stay
-    up. An agent that is merely not up yet fails only at the deadline. One that is up has to show
-    that it stays up, if need be beyond the deadline.
+    A decisive refusal is conclusive if its agent was restarted repeatedly and does not stay up. An
+    agent that is merely not up yet fails only at the deadline. One that is up has to show that it
+    stays up, if need be beyond the deadline.
     """
     if isinstance(cni.agents, Unknown):
         undecided = [f"CNI agents: {cni.agents.why}"] if promise.agents else []
@@ -116,12 +116,12 @@ def _none_known(agents: Sequence[object]) -> str:
 
 
 def refusals_of_missing(checks: Sequence[Check], cni: Cni) -> tuple[str, ...]:
-    """Return what the agents' logs say of the CNI's programs that are missing: the kernel's word.
+    """Return the kernel's refusals, from the agents' logs, of CNI programs that are missing.
 
-    An agent may stay up although its programs are refused. A line that names other programs, which
-    are all in their places, is about one that was taken later.
+    An agent may stay up although its programs are refused. A line that names only programs that
+    are attached is ignored, because the kernel accepted them later.
     """
-    # The subject of a program ends with its name, and no other subject has that of one.
+    # A program's subject ends with its name; no other subject looks like a program's name.
     missing = {subject.rpartition("|")[2] for check in checks for subject in check.broken}
     return tuple(
         f"the kernel refused {agent.name}: {line}"
@@ -138,7 +138,7 @@ def _own_programs(agent: str, programs: Iterable[str]) -> set[str]:
 
 
 def _names(line: str, missing: set[str]) -> bool:
-    """Return whether a refusal is of one of these programs, whatever CNI has them."""
+    """Return whether a refusal names one of these programs, whichever CNI they belong to."""
     refused = {name[:KERNEL_KEEPS] for name in _REFUSED.findall(line)}
     return any(program[:KERNEL_KEEPS] in refused for program in missing)
 
@@ -146,7 +146,7 @@ def _names(line: str, missing: set[str]) -> bool:
 def _explains(line: str, missing: set[str]) -> bool:
     """Return whether a refusal may be why these programs are missing.
 
-    The kernel keeps a part of a name, and the log has the whole one.
+    The kernel truncates names, whereas the log has them in full.
     """
     named = {program[:KERNEL_KEEPS] for program in PROGRAMS if program in line}
     return bool(missing) and (
@@ -155,10 +155,10 @@ def _explains(line: str, missing: set[str]) -> bool:
 
 
 def first_agents_check(cni: Cni) -> Check:
-    """Check, on a trial before which nothing was learned, that the CNI has started at all.
+    """Check that the CNI has started at all, on a trial without a contract.
 
-    There is soon a default route, so the check also waits for an agent of the configured CNI, if
-    that is a known one.
+    A default route appears early, so the check also waits for an agent of the configured CNI, if
+    that CNI is known.
     """
     configured, agents = cni.configuration, cni.agents
     idle = _none_known(or_empty(agents))
@@ -191,7 +191,7 @@ def _trouble(name: str, processes: Sequence[Agent], restarts: int) -> str:
 
 
 def _is_replaced(promise: CniPromise, cni: Cni) -> bool:
-    """Return whether another CNI is configured now: the first plugin, others are only chained."""
+    """Return whether another CNI is configured. The first plugin decides; the rest are chained."""
     now = cni.configuration
     return (
         isinstance(now, CniConfiguration)

@@ -8,7 +8,7 @@ from trialboot.core.verify.facts import Sysctl
 from trialboot.core.verify.promises import PromisedSysctl
 
 _STRICT: Final = ("1",)
-"""Value of rp_filter with which a reply has to come from where the request went."""
+"""Strict rp_filter: a reply must arrive on the link by which the request left."""
 
 
 def promised_sysctls(
@@ -33,10 +33,10 @@ def promised_sysctls(
 def newly_strict(
     before: Iterable[PromisedSysctl], now: Iterable[PromisedSysctl], links: Iterable[str]
 ) -> tuple[str, ...]:
-    """Return those of these links whose reverse path filter has become strict.
+    """Return the `links` whose reverse path filter has become strict.
 
-    They are written as in names of sysctls. The kernel uses the larger of a link's own value and
-    that of all links.
+    The names are spelled as in sysctl names. The kernel uses the larger of a link's own value and
+    the value for `all`.
     """
     was, is_ = ({s.name: s.values for s in part} for part in (before, now))
 

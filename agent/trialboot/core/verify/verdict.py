@@ -1,4 +1,4 @@
-"""Turns checks into a verdict, sound, worse or unsure, once the node had time to settle."""
+"""Defines checks and the verdict (sound, worse or unsure) that is made from them."""
 
 from collections.abc import Iterable, Sequence
 from typing import ClassVar, Final, NamedTuple
@@ -10,9 +10,9 @@ from trialboot.core.verify.checkname import CheckName
 from trialboot.core.words import Outcome
 
 MOST_REASONS: Final = 12
-"""Sentences shown of one check; the others are only counted."""
+"""The maximum number of sentences shown for one check; the rest are only counted."""
 NOT_TRIED: Final = "not tried: "
-"""How a reason begins that speaks against no boot."""
+"""The prefix of a reason that does not count against the boot."""
 
 
 class CheckAnswer(Word):
@@ -25,45 +25,45 @@ class CheckAnswer(Word):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Check:
-    """One question about the booted system, with its answer and the reasons for that.
+    """One question about the booted system, with its answer and the reasons for it.
 
-    While a boot is watched, a check passes if nothing speaks against the boot. Whether that is an
-    answer to its question, `with_true_answers` says at the end, by `idle` and `untried`.
+    While a boot is watched, a check passes if nothing counts against the boot. At the end,
+    `with_true_answers` uses `idle` and `untried` to decide whether the check really passed.
     """
 
     STORED_KEYS: ClassVar[dict[str, str]] = {"conclusive": "proof", "may_recover": "mends"}
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"idle", "untried"})
 
     name: str
-    """A `CheckName`, or that of another release."""
+    """A `CheckName`, or the name of a check from another release."""
     answer: CheckAnswer
     reasons: tuple[str, ...] = ()
     """Sentences for the operator: place, role, before, now. They are shown unchanged."""
     notes: tuple[str, ...] = ()
     """Differences that are harmless."""
     broken: tuple[str, ...] = ()
-    """Promises that do not hold, as the contract names them; empty for checks beside it."""
+    """The subjects of the promises that do not hold; empty for checks outside the contract."""
     state: str = ""
-    """Text that must stay the same until the node has settled, where passing is not enough."""
+    """Text that must stay the same for the node to count as settled, if passing is not enough."""
     waits: bool = False
-    """Undecided because something may still come; at the deadline its absence is no fault."""
+    """Undecided because something may still appear. Its absence at the deadline is not a fault."""
     conclusive: bool = False
     """A failure that time does not cure, such as a program that the kernel refuses."""
     may_recover: bool = False
-    """A failure that will be over, or become another one, before `OVERTIME` has passed."""
+    """A failure that will end, or turn into a different one, before `OVERTIME` has passed."""
     idle: str = ""
-    """Why there was nothing to look at: the check is off, or this node has nothing of the kind."""
+    """Why there was nothing to check: the check is off, or this node has nothing of the kind."""
     untried: tuple[str, ...] = ()
-    """What there was to look at, and could not be tried."""
+    """What should have been checked, but could not be tried."""
 
 
 def is_idle(check: Check) -> bool:
-    """Return whether a check had nothing to look at: it has no verdict, and no reason for that."""
+    """Return whether a check had nothing to look at: it has no verdict and gives no reason."""
     return check.answer is CheckAnswer.NO_VERDICT and not check.reasons
 
 
 def broken_by(checks: Iterable[Check]) -> set[str]:
-    """Return the promises that fail; of a check beside the contract, its name."""
+    """Return the subjects of the broken promises; for a check outside the contract, its name."""
     failed = [check for check in checks if check.answer is CheckAnswer.FAIL]
     return {subject for check in failed for subject in check.broken or (check.name,)}
 
@@ -86,7 +86,7 @@ def check_of(
     waits: bool = False,
     conclusive: bool = False,
 ) -> Check:
-    """Return a check: a failure makes it fail, otherwise something undecided leaves it open."""
+    """Build a check: it fails if anything `failed`; otherwise `undecided` leaves it open."""
     answer = (
         CheckAnswer.FAIL if failed else CheckAnswer.NO_VERDICT if undecided else CheckAnswer.PASS
     )
