@@ -48,7 +48,7 @@ def boot_loader(host: Examined) -> DoctorRow:
 
 
 def against_order(order: BootOrder) -> DoctorRow | None:
-    """Return what may make the next boot another one than the menu of this host says."""
+    """Return a row if the firmware may boot something other than this host's menu."""
     if order.before:
         text = (
             f"{order.before} comes before {order.started}, which has started this boot: "
@@ -82,7 +82,7 @@ def against_order(order: BootOrder) -> DoctorRow | None:
 
 
 def against_twin(device: str) -> DoctorRow | None:
-    """Return that GRUB may read its menu from a copy of /boot; `device` is empty without one."""
+    """Warn that GRUB may read its menu from a copy of /boot; `device` is empty without a copy."""
     if not device:
         return None
     text = (
@@ -114,7 +114,7 @@ def _ask_root(host: Examined) -> str:
 
 
 def known_good(host: Examined) -> DoctorRow:
-    """Judge whether there is a whole known-good to go back to."""
+    """Judge whether there is an intact known-good to roll back to."""
     kept = host.kept
     if isinstance(kept, Unknown):
         return unknown(kept.why, _ask_root(host))
@@ -133,7 +133,7 @@ def known_good(host: Examined) -> DoctorRow:
 
 
 def _against_keeping(host: Examined) -> DoctorRow | None:
-    """Return why what runs cannot be kept; None if it can, or if the row of the menu says why."""
+    """Return why the running boot set cannot be kept; None if it can or another row says why."""
     if not host.unread_running or isinstance(host.menu, Unknown):
         return None
     if not host.as_root:
@@ -278,7 +278,7 @@ def room_in_boot(host: Examined) -> DoctorRow:
 
 
 def kexec(host: Examined) -> DoctorRow:
-    """Judge whether a reboot may bypass the boot loader, and so be no trial."""
+    """Judge whether a reboot may bypass the boot loader, and so not start a trial."""
     if host.kexec:
         why = "; ".join(host.kexec)
         text = f"{why}: such a reboot goes past the boot loader, and is no trial"

@@ -55,7 +55,7 @@ _WITHOUT_TRIALS: Final = frozenset({
     "state file",
     "installed files",
 })  # fmt: skip
-"""What counts on a host whose boot loader is only read: nothing is tried or kept there."""
+"""The subjects that apply if the boot loader is only read, so that nothing is tried or kept."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

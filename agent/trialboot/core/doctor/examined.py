@@ -1,4 +1,4 @@
-"""Defines the facts that `doctor` reads, and the rows that it makes of them."""
+"""Defines the facts that `doctor` reads, and the rows that it derives from them."""
 
 from functools import partial
 from typing import Final, NamedTuple
@@ -34,7 +34,7 @@ class DoctorRow(NamedTuple):
     remedy: str = ""
     """A command or an edit; empty if there is nothing to do."""
     subject: str = ""
-    """A key of `diagnosis.ROWS`; whoever judges leaves it out."""
+    """A key of `diagnosis.ROWS`. `diagnose` fills it in, not the judging function."""
 
 
 blocks: Final = partial(DoctorRow, Severity.BLOCKS)
@@ -60,7 +60,7 @@ class Instead(NamedTuple):
 
     found: str
     remedy: str
-    """What makes it read that one again."""
+    """How to make GRUB read the host's menu again."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -72,22 +72,22 @@ class BootOrder:
 
     started: str
     is_network: bool = False
-    """A server has sent what was started."""
+    """This boot was loaded from a network server."""
     unmounted: str = ""
     """The id of the partition that it was started from, if that is not the mounted ESP."""
     before: str = ""
     """Another GRUB, which comes first in the boot order."""
     server_before: str = ""
-    """An entry that asks a server, before that of this boot; it has got no answer this time."""
+    """A network entry that precedes this boot's entry, and got no answer this time."""
     put_first: str = ""
-    """The boot order with the entry of this boot as the first, for efibootmgr."""
+    """The boot order with this boot's entry first, for efibootmgr."""
     other_esp: str = ""
     """A later entry, with a GRUB on an ESP that is not mounted."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GrubFiles:
-    """What of GRUB's own configuration may get in the way of trialboot."""
+    """The parts of GRUB's own configuration that may interfere with trialboot."""
 
     script: bool
     """/etc/grub.d/09_trialboot exists and will run."""
@@ -124,7 +124,7 @@ class Watchdogs:
     early: bool | Unknown
     """The initrd of the next boot arms it."""
     asked_early: bool = False
-    """The operator has asked for that."""
+    """The operator has asked for the initrd to arm it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -132,16 +132,16 @@ class SeenBoard:
     """What this node remembers of the rollout board."""
 
     seen: bool
-    """It was there when this node looked last."""
+    """The board existed when this node last checked."""
     trouble: str = ""
-    """Why the last question in this boot got no answer; empty if it got one."""
+    """Why the last request in this boot got no answer; empty if it got one."""
     has_policies: bool | None = None
     """Whether the API server can keep a node from writing for others; None if not known."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LastDrill:
-    """How the last drill has ended."""
+    """How the last drill ended."""
 
     at: Timestamp
     survived: bool
@@ -164,7 +164,7 @@ class Examined:
     instead: Instead | None = None
     """None if GRUB reads the host's own menu, as far as that is known."""
     order: BootOrder | None = None
-    """None without UEFI, with another loader than GRUB, and if it is not known."""
+    """None without UEFI, with a loader other than GRUB, or if it is not known."""
     twin: str = ""
     """Another partition with the same file system as /boot: a disk was cloned."""
     uncontrolled: str
@@ -173,9 +173,9 @@ class Examined:
     kept: Kept | Unknown | None
     """None as long as no boot set has proven itself."""
     unread_running: str = ""
-    """Why the boot set that runs is not known, and so cannot be kept; empty if it is."""
+    """Why the running boot set is not known, and so cannot be kept; empty if it is known."""
     unread_wanted: str = ""
-    """Why the boot set that the host itself would boot next is not known; empty if it is."""
+    """Why the wanted boot set is not known; empty if it is known."""
     running: str | Unknown
     """Command line of the kernel that runs."""
     following: str | Unknown
@@ -204,12 +204,12 @@ class Examined:
     state_age: float | Unknown
     """Seconds since the state file was written."""
     board: SeenBoard | Unknown | None = None
-    """None where no board is asked: without a cluster, or with a FleetLock server."""
+    """None if no board is used: without a cluster, or with a FleetLock server."""
     rehearses: bool | None = None
-    """Whether QEMU is there, which rehearsals need; None if the operator wants none."""
+    """Whether QEMU, which rehearsals need, is installed; None if rehearsals are disabled."""
     untried: str = ""
-    """What no kernel can be asked of the CNI's programs, and why; empty if that is not known."""
+    """Which of the CNI's objects the load test could not try, and why; empty if none is known."""
     drill: LastDrill | None = None
-    """None as long as there was none."""
+    """None until a drill has run."""
     no_trial: str | None = ""
     """Why a change waits for the contract; empty if it does not, None if only root may know."""

@@ -26,7 +26,8 @@ _SET_PANIC: Final = "trialboot doctor --set panic (a changed command line: it wi
 _SET_WATCHDOG: Final = "trialboot doctor --set watchdog"
 _SET_EARLY: Final = "trialboot doctor --set watchdog-in-initrd (a changed initrd: a trial)"
 _OLD: Final = 3600.0
-"""Seconds: the daemon writes the state anew after each verdict, every ten minutes by default."""
+"""The age in seconds at which the state file is stale. The daemon rewrites it after each verdict,
+every ten minutes by default."""
 _APPLY_BOARD: Final = (
     "if you want that: kubectl apply -f fleet.yaml (it lies beside the documentation)"
 )
@@ -69,7 +70,7 @@ def _in_words(seconds: float) -> str:
 
 
 def _if_watchdog(host: Examined, command: str) -> str:
-    """Return a command that arms the watchdog, or an empty string if there is none."""
+    """Return `command` if the host has a hardware watchdog, otherwise an empty string."""
     return "" if against_watchdog(host.watchdogs.identities) else command
 
 
@@ -109,7 +110,7 @@ def lockups(host: Examined) -> DoctorRow | None:
 
 
 def rescue(host: Examined) -> DoctorRow:
-    """Judge whether a trial that ends in emergency or rescue mode still goes back."""
+    """Judge whether a trial that ends in emergency or rescue mode is still rolled back."""
     if isinstance(host.rescue, Unknown):
         return unknown(host.rescue.why)
     if host.rescue:
@@ -143,7 +144,7 @@ def contract(host: Examined) -> DoctorRow | None:
 
 
 def rehearsal(host: Examined) -> DoctorRow | None:
-    """Judge whether the next kernel can be asked before it is booted."""
+    """Judge whether the next kernel can be rehearsed before it is booted."""
     if host.rehearses is None:
         return None
     if host.rehearses and host.untried:
@@ -176,7 +177,7 @@ def boot_complete(host: Examined) -> DoctorRow:
 
 
 def _enable(host: Examined, units: str) -> str:
-    """Return how to enable units; pip alone brings none."""
+    """Return how to enable units. An installation by pip alone has none."""
     if host.has_units:
         return f"systemctl enable {units}"
     return "install trialboot's package; where there is none: trialboot install"
@@ -196,7 +197,7 @@ def autoremove(host: Examined) -> DoctorRow | None:
 
 
 def daemon(host: Examined) -> DoctorRow:
-    """Judge whether the daemon runs, which judges trials."""
+    """Judge whether the daemon, which judges trials, is running."""
     if not host.daemon:
         return fine("trialbootd answers")
     text = f"trialbootd does not answer ({host.daemon}): no trial would be judged"
@@ -206,7 +207,7 @@ def daemon(host: Examined) -> DoctorRow:
 
 
 def installed_files(host: Examined) -> DoctorRow | None:
-    """Judge whether units and hooks without a package are those of the program."""
+    """Judge whether units and hooks installed without a package match this build."""
     if host.is_current is None:
         return None
     if isinstance(host.is_current, Unknown):

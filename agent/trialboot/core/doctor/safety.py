@@ -1,4 +1,4 @@
-"""Judges which failures of a trial a host undoes by itself, and why not more of them."""
+"""Judges which failures of a trial a host undoes by itself, and what limits that."""
 
 from typing import Final
 
@@ -19,9 +19,9 @@ class SafetyFacts:
     """The facts that decide the level of protection."""
 
     carrier: str
-    """What holds a one-shot, and is cleared before a kernel starts, in the operator's words."""
+    """What holds a one-shot and is cleared before a kernel starts, as shown to the operator."""
     against_once: tuple[str, ...]
-    """Why nothing holds it; empty if something does."""
+    """Why nothing can hold a one-shot; empty if something can."""
     running: str | Unknown
     """Command line of the kernel that runs."""
     following: str | Unknown
@@ -35,7 +35,7 @@ class SafetyFacts:
 
 
 def protection(facts: SafetyFacts, notes: tuple[str, ...] = ()) -> Protection:
-    """Judge the level of protection. What is not known does not protect."""
+    """Judge the level of protection. A safeguard that is not known counts as absent."""
     once = facts.against_once
     panic = (
         *against_panic("running", facts.running),
@@ -78,7 +78,7 @@ def against_environment_block(
 
 
 def against_panic(which: str, command_line: str | Unknown) -> tuple[str, ...]:
-    """Return why a panic of a kernel ends in no reset; `which` is `running` or `next`."""
+    """Return why a kernel panic does not end in a reset; `which` is `running` or `next`."""
     if isinstance(command_line, Unknown):
         return (f"the {which} command line is not known: {command_line.why}",)
     seconds = word_of(command_line, "panic")
@@ -105,8 +105,8 @@ def against_runtime(seconds: float | Unknown) -> tuple[str, ...]:
     return () if seconds else ("RuntimeWatchdogSec of systemd is off: no watchdog is armed",)
 
 
-def against_early(armed: bool | Unknown) -> tuple[str, ...]:  # noqa: FBT001  a fact, no switch
-    """Return why a hang before systemd runs ends in no reset."""
+def against_early(armed: bool | Unknown) -> tuple[str, ...]:  # noqa: FBT001  a fact, not a flag
+    """Return why a hang before systemd runs does not end in a reset."""
     if isinstance(armed, Unknown):
         return (f"whether the initrd arms a watchdog is not known: {armed.why}",)
     return () if armed else ("no watchdog is armed in the initrd: a hang before systemd waits",)

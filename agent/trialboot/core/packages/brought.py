@@ -1,4 +1,4 @@
-"""Finds the package run that brought a boot set, and the commands that take it back."""
+"""Finds the package run that installed a boot set, and the commands that undo it."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -10,10 +10,10 @@ from trialboot.core.timestamp import Timestamp
 
 _MOST_NAMES: Final = 3
 _KERNELS: Final = ("linux-image-", "proxmox-kernel-", "pve-kernel-")
-"""Begin the names of dpkg's kernel packages: that of one kernel has its release, and others always
-need the newest one, such as linux-image-amd64."""
+"""Name prefixes of dpkg's kernel packages. The package of one kernel has the release in its name;
+others, such as linux-image-amd64, always depend on the newest kernel."""
 _OF_RPM: Final = frozenset({"aarch64", "i686", "noarch", "x86_64"})
-"""Architectures as rpm names them, and dpkg does not."""
+"""Architecture names that rpm uses and dpkg does not."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -22,9 +22,9 @@ class Brought:
 
     run: Transaction
     undo: str
-    """The command that takes it back."""
+    """The command that undoes the run."""
     hold: str
-    """The command that keeps it from coming back; empty if there is none."""
+    """The command that prevents the update from being installed again; empty if there is none."""
 
 
 def brought_by(
@@ -32,7 +32,7 @@ def brought_by(
 ) -> Brought | None:
     """Return the last run before `until` that changed what boots; None if none is known.
 
-    With a new kernel it is the run that installed that, whatever came after it.
+    With a new kernel it is the run that installed the kernel, regardless of later runs.
     """
     runs = [(run, rows) for run in reversed(journal) if run.time <= until and (rows := _rows(run))]
     if not runs:
@@ -62,7 +62,7 @@ def _brought(
     chosen = rows[:_MOST_NAMES]
     if chosen[0].architecture in _OF_RPM:
         return _by_dnf(run, chosen)
-    # A new kernel comes by a package that follows the newest one.
+    # A new kernel is pulled in by a metapackage that depends on the newest one.
     followers = [name for name in _upgraded(all_rows) if name.startswith(_KERNELS)]
     names = followers or _upgraded(chosen)
     hold = f"apt-mark hold {' '.join(names)}" if names else ""
@@ -70,7 +70,7 @@ def _brought(
 
 
 def _upgraded(rows: Sequence[PackageChange]) -> list[str]:
-    """Return the packages that were there before: one that is gone again cannot be held."""
+    """Return the packages installed both before and after: a removed one cannot be held."""
     return [row.name for row in rows if row.before and row.after]
 
 

@@ -37,7 +37,7 @@ def difference(
 def combined(
     first: tuple[PackageChange, ...] | Unknown, second: tuple[PackageChange, ...] | Unknown
 ) -> tuple[PackageChange, ...] | Unknown:
-    """Return the one difference that two differences in a row make."""
+    """Merge two consecutive differences into one."""
     if isinstance(first, Unknown):
         return first
     if isinstance(second, Unknown):
@@ -100,7 +100,7 @@ _BOOT_PACKAGES: Final = regex(f"^({'|'.join(BOOT_PACKAGES)})$")
 
 
 def touches_boot(names: Iterable[str]) -> bool:
-    """Return whether a boot is made of one of these packages.
+    """Return whether any of these packages is one of the `BOOT_PACKAGES`.
 
     An architecture after a name (`linux-image-amd64:amd64`) is ignored.
     """
@@ -108,6 +108,6 @@ def touches_boot(names: Iterable[str]) -> bool:
 
 
 def most_relevant(changes: tuple[PackageChange, ...], most: int) -> tuple[PackageChange, ...]:
-    """Return `most` of the changes, sorted by name; those of a boot's packages are taken first."""
+    """Return up to `most` changes, sorted by name. Changes to boot packages are preferred."""
     by_relevance = sorted(changes, key=lambda each: (not touches_boot((each.name,)), each))
     return tuple(sorted(by_relevance[:most]))

@@ -8,23 +8,23 @@ from trialboot.core.packages.transaction import Condition, HalfDone
 
 _MOST_NAMES: Final = 3
 _CUT_SHORT: Final = "half-installed"
-"""dpkg's word for a package whose files are of no version: configuring it does not help."""
+"""dpkg's state for a package whose files match no single version. Configuring cannot fix it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HalfInstalled:
-    """Packages whose installation was cut off or has failed."""
+    """Packages whose installation was interrupted or has failed."""
 
     what: str
-    """Which, and in what state they are."""
+    """The packages and their states."""
     command: str
-    """What finishes them."""
+    """The command that completes their installation."""
 
 
 def half_installed(condition: Condition) -> tuple[HalfInstalled, ...]:
     """Return what is only half installed: a row for each command that is needed.
 
-    A part of the condition that could not be read says nothing.
+    A part of the condition that could not be read is ignored.
     """
     return tuple(_rows(condition))
 
@@ -35,7 +35,7 @@ def _rows(condition: Condition) -> Iterator[HalfInstalled]:
     others = [each for each in packages if each.state != _CUT_SHORT]
     to_configure = [_told(others)] if others else []
     if isinstance(condition.updates, tuple) and condition.updates:
-        # apt installs nothing before this is put right.
+        # apt installs nothing until this is fixed.
         to_configure.append("dpkg was stopped in the middle of its records")
     if to_configure:
         yield HalfInstalled(what="; ".join(to_configure), command="dpkg --configure -a")
@@ -45,7 +45,7 @@ def _rows(condition: Condition) -> Iterator[HalfInstalled]:
         yield HalfInstalled(what=_told(cut_short), command=command)
     if isinstance(condition.unfinished, tuple):
         for run in condition.unfinished:
-            # «history redo» does nothing where the files are there, and scripts may not have run.
+            # «history redo» does nothing if the files exist, and scripts may not have run.
             yield HalfInstalled(what=run, command="dnf reinstall PACKAGE")
 
 

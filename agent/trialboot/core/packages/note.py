@@ -23,7 +23,7 @@ NOBODY: Final = Leader(pid=0, name="")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Note:
-    """The note of one hook. The event is `begin` or `end`, after `dpkg-` for bare dpkg."""
+    """The note of one hook. The event is `begin` or `end`, prefixed by `dpkg-` for bare dpkg."""
 
     event: str
     boot: str
@@ -75,8 +75,8 @@ def leader_of(note: Note) -> Leader:
     """Return the leader of the run that a note belongs to.
 
     It is the topmost ancestor with the name of a package manager. A program that uses a package
-    library has another name: then it is the first ancestor that is no shell, and of its forks the
-    topmost. Each hook has new shells and forks.
+    library has a different name. In that case the leader is the first ancestor that is not a shell
+    or, if that is a fork, the topmost one of the same name. Each hook has new shells and forks.
     """
     managers = [process for process in note.chain if process.name in _MANAGERS]
     if managers:

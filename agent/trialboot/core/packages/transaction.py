@@ -25,7 +25,7 @@ class State(Word):
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
 class HalfDone:
-    """One package that is neither installed nor removed, with dpkg's word for its state."""
+    """One package that is neither installed nor removed, with dpkg's name for its state."""
 
     name: str
     architecture: str
@@ -48,7 +48,7 @@ class HistoryRecord:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Condition:
-    """Whether the package database is whole. Each part that could not be read is Unknown."""
+    """Whether the package database is consistent. Each part that could not be read is Unknown."""
 
     half_done: tuple[HalfDone, ...] | Unknown = ()
     updates: tuple[str, ...] | Unknown = ()
@@ -56,7 +56,7 @@ class Condition:
     history: HistoryRecord | Unknown | None = None
     """None if apt has written none."""
     unfinished: tuple[str, ...] | Unknown = ()
-    """Runs that have begun and never ended, by dnf's histories: a sentence each."""
+    """One sentence for each run in dnf's histories that began and never ended."""
 
 
 WHOLE: Final = Condition()
@@ -100,7 +100,7 @@ class Transaction:
     changed: int | None = None
     """How many changes there were, if some of them were dropped; see `changed_count`."""
     frontend: bool = False
-    """A frontend reported the beginning. So notes of its dpkg runs belong to this transaction."""
+    """A frontend reported the beginning, so notes of its dpkg runs belong to this transaction."""
     settled: bool = False
     """The package database was read after the last note."""
     heard: tuple[float, int] = (0.0, 0)

@@ -1,4 +1,4 @@
-"""Makes the journal of package transactions from notes of hooks and from the package database.
+"""Builds the journal of package transactions from the hooks' notes and the package database.
 
 Notes show when and why packages change; the difference of the package database shows what has
 changed. `add_notes` adds the notes to the journal, `reconcile` the difference. Both may be
@@ -26,18 +26,18 @@ from trialboot.core.packages.transaction import (
 )
 
 QUIET: Final = 60.0
-"""Seconds after an end in which a new beginning of its leader belongs to the same transaction:
+"""Seconds after an end note in which the same leader can resume the same transaction.
 unattended-upgrades reopens its cache between its steps, which takes seconds on a busy node."""
 SILENT: Final = 600.0
 """Seconds without a note after which a run is over, if no package database is locked."""
 KEPT: Final = 200
-"""Transactions that the journal holds."""
+"""The maximum number of transactions in the journal."""
 PLANNED_AT_MOST: Final = 500
-"""Names of a plan that are stored."""
+"""The maximum number of package names stored for a plan."""
 ROWS: Final = 2000
-"""Changes and planned names in the whole journal: the daemon that reads it must stay small."""
+"""The maximum number of changes and planned names in the journal, to keep the daemon small."""
 TEXT_AT_MOST: Final = 1000
-"""Characters that are kept of a command, a user's name or a reason."""
+"""The maximum length of a stored command, user name or reason, in characters."""
 
 
 def leaders_to_check(
@@ -67,9 +67,9 @@ def add_notes(
     """Add notes to the journal, in the order in which they were written.
 
     `boot` is the running boot, `uptime` the seconds since its kernel started. `alive` are the pids
-    of those `leaders_to_check` that still run. `locked`: a process holds a package database. If a
-    leader was killed, its dpkg may still be at work. Incomplete notes and those of kernel hooks
-    and triggers change nothing: they only show when to take a snapshot.
+    of those `leaders_to_check` that still run. `locked` means that a process holds a package
+    database: if a leader was killed, its dpkg may still be running. Incomplete notes, and notes
+    from kernel hooks and triggers, change nothing; they only show when to take a snapshot.
     """
     for note in notes:
         if _is_about_a_run(note) and not _is_known(journal, note):
@@ -103,7 +103,7 @@ def _begin(journal: Journal, note: Note, alive: frozenset[int]) -> Journal:
         before, newest = journal[:-1], _reopened(journal[-1], note)
     else:
         before, newest = journal, _opened(journal, note)
-    # Even if the newest one goes on, one before it may be open: it had no end note.
+    # Even if the newest transaction continues, an earlier one without an end note may be open.
     return (*(_superseded(each, note, alive) for each in before), newest)
 
 
@@ -235,7 +235,7 @@ def _checked(
 
 
 def _why_cut_off(each: Transaction, boot: str, alive: frozenset[int]) -> str:
-    """Return what has ended a transaction that never told its end; empty if it may go on."""
+    """Return what ended a transaction that has no end note; empty if it may still be running."""
     if each.boot != boot:
         return "power loss or reset"
     leader = each.leader
@@ -260,7 +260,7 @@ def reconcile(
 
     They belong to the newest transaction if it has new notes. If not, they get a transaction of
     their own, with the manager `NOT_TOLD`. The same changes are added only once, so the journal
-    may be stored before the package list from which the next difference is made.
+    may be stored before the package list that the next difference is computed from.
     """
     journal = _checked(journal, now.boot, now.uptime, alive, locked=locked)
     if not journal or journal[-1].settled:
@@ -349,7 +349,7 @@ def _record_of(last: Transaction, condition: Condition) -> HistoryRecord | None:
 
 
 def _bounded(journal: Iterable[Transaction]) -> Journal:
-    """Return the newest transactions. The older ones of them only count their changes."""
+    """Return the newest transactions. Beyond `ROWS`, older ones keep only a count of changes."""
     kept: list[Transaction] = []
     room = ROWS
     for each in reversed(tuple(journal)[-KEPT:]):
