@@ -35,18 +35,18 @@ def parse_amendments(document: Document) -> tuple[Amendments, list[Mistake]]:
     """Return the amendments in a file, and its mistakes, which list the valid forms."""
     values, mistakes = read_settings(Amendments, document)
     for line in values.get("add", ()):
-        if why := _against(_line(line)):
+        if why := _parse_error(_normalised(line)):
             mistakes.append(Mistake(document.line_of(("add",), line), why))
-    lines = {key: tuple(map(_line, value)) for key, value in values.items()}
+    lines = {key: tuple(map(_normalised, value)) for key, value in values.items()}
     return Amendments(**lines), sorted([*document.mistakes, *mistakes])
 
 
-def _line(text: str) -> str:
+def _normalised(text: str) -> str:
     kind = _KIND.match(text)
     return f"{kind[1].lower()}: {text[kind.end() :]}" if kind else text
 
 
-def _against(line: str) -> str:
+def _parse_error(line: str) -> str:
     try:
         parse_line(line)
     except ValueError as error:

@@ -44,7 +44,9 @@ def keep(host: Host, *, seconds: float, ask: Kernels = THIS_KERNEL) -> Manifest:
     known = before.objects if isinstance(before, Manifest) else ()
     there, left_out = read_objects(host)
     found = list(_find(host, there, known, loaded))
-    seen = hashlib.sha256("\n".join(sorted(map(_line, found))).encode(errors="surrogateescape"))
+    seen = hashlib.sha256(
+        "\n".join(sorted(map(_hashed_line, found))).encode(errors="surrogateescape")
+    )
     tags = frozenset(one.tag for one in loaded)
     controls: dict[str, KeptObject] = {}
     if isinstance(before, Manifest) and is_tried_on(before, running):
@@ -74,7 +76,7 @@ def keep(host: Host, *, seconds: float, ask: Kernels = THIS_KERNEL) -> Manifest:
     return manifest
 
 
-def _line(found: _Found) -> str:
+def _hashed_line(found: _Found) -> str:
     """Return an object's line in the hash `Manifest.seen`, which detects changes."""
     return " ".join((found.object.name, found.digest, *sorted(found.only or ())))
 
@@ -94,7 +96,7 @@ def _find(
     """
     used = {one.digest: frozenset(program.name for program in one.used) for one in known}
     for one in there:
-        whole = one if one.shipped else _whole(host, one, known)
+        whole = one if one.shipped else _complete(host, one, known)
         digest = hashlib.sha256(whole.content).hexdigest()
         only = _in_use(whole, loaded)
         if only is None and not one.shipped:  # perhaps it was known before
@@ -110,24 +112,24 @@ def _find(
                 yield _Found(gone, kept.digest, only)
 
 
-def _whole(host: Host, one: CompiledObject, known: Sequence[KeptObject]) -> CompiledObject:
+def _complete(host: Host, one: CompiledObject, known: Sequence[KeptObject]) -> CompiledObject:
     """Return an object or, if it is incomplete, the kept copy of its last complete version."""
-    if _names(one.content):
+    if _declared_programs(one.content):
         return one
     for kept in known:
         content = objects.recall(host, kept.digest) if kept.name == one.name else b""
-        if isinstance(content, bytes) and _names(content):
+        if isinstance(content, bytes) and _declared_programs(content):
             return replace(one, content=content)
     return one
 
 
 def _in_use(one: CompiledObject, loaded: Sequence[LoadedProgram]) -> frozenset[str] | None:
     """Return which programs of an object are loaded; None if that cannot be determined."""
-    names = frozenset() if one.shipped else _names(one.content)
+    names = frozenset() if one.shipped else _declared_programs(one.content)
     return programs_in_use(one.name, names, loaded) if names else None
 
 
-def _names(content: bytes) -> frozenset[str]:
+def _declared_programs(content: bytes) -> frozenset[str]:
     """Return the names of the programs in an object; empty if it is incomplete."""
     try:
         return program_names(content)

@@ -82,7 +82,7 @@ def learn_from(host: Host, judgement: Judgement, seen: Observation) -> Contract 
 
 
 def _learned(host: Host, judgement: Judgement, seen: Observation) -> Contract | Unknown:
-    if why := _why_nothing(host, judgement):
+    if why := _why_not_learn(host, judgement):
         return Unknown(why)
     running, cni = kernel.read_kernel(host), cni_promise(seen.cni)
     if isinstance(running, Unknown):
@@ -102,7 +102,7 @@ def _learned(host: Host, judgement: Judgement, seen: Observation) -> Contract | 
     )
 
 
-def _why_nothing(host: Host, judgement: Judgement) -> str:
+def _why_not_learn(host: Host, judgement: Judgement) -> str:
     """Return why the verdict or the cluster rules out learning from this boot; otherwise ""."""
     if judgement.verdict.outcome is not Outcome.SOUND:
         return f"the verdict is {judgement.verdict.outcome}"

@@ -43,9 +43,9 @@ Result: TypeAlias = Accepted | RefusedProgram | Unknown
 Load: TypeAlias = Callable[[bytes, str, frozenset[str]], Result]
 """Loads an object (content, name), or only the named programs of it."""
 
-_EACH_SECONDS: Final = 20.0
+_SECONDS_PER_OBJECT: Final = 20.0
 _MEMORY: Final = 2 << 30  # address space of the process that loads
-_LEAST_AVAILABLE: Final = 512  # MiB
+_MIN_AVAILABLE_MIB: Final = 512
 _MEM_AVAILABLE: Final = regex(r"^MemAvailable: +(\d+) kB$", re.MULTILINE)
 
 
@@ -68,7 +68,7 @@ def load_confined(
     name: str,
     only: frozenset[str] = frozenset(),
     *,
-    seconds: float = _EACH_SECONDS,
+    seconds: float = _SECONDS_PER_OBJECT,
 ) -> Result:
     """Load an object, or `only` some of its programs, in a child process.
 
@@ -139,8 +139,8 @@ def with_limits(host: Host, until: float, load: Load) -> Load:
     def load_within_limits(content: bytes, name: str, only: frozenset[str]) -> Result:
         if host.monotonic() > until:
             return Unknown("the time for the load test was up before its turn")
-        if _available_memory(host) < _LEAST_AVAILABLE:
-            return Unknown(f"less than {_LEAST_AVAILABLE} MiB of memory are available")
+        if _available_memory(host) < _MIN_AVAILABLE_MIB:
+            return Unknown(f"less than {_MIN_AVAILABLE_MIB} MiB of memory are available")
         return load(content, name, only)
 
     return load_within_limits

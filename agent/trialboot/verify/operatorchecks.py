@@ -16,7 +16,7 @@ RECORD: Final = f"{store.RUN}/operator-checks.json"
 MOST_CHECKS: Final = 64
 MOST_SECONDS: Final = 240.0
 """The time limit for all checks together. Their service has a minute more (TimeoutStartSec=)."""
-_MOST_OUTPUT: Final = 4096  # bytes per check
+_MAX_OUTPUT_BYTES: Final = 4096  # per check
 
 
 def gather(host: Host) -> tuple[OperatorCheck, ...] | Unknown | None:
@@ -64,7 +64,7 @@ def _run(
         result = host.run_check(
             [str(program.path)],
             seconds=seconds,
-            most_bytes=_MOST_OUTPUT,
+            most_bytes=_MAX_OUTPUT_BYTES,
             environment=environment,
         )
     except HostError as error:

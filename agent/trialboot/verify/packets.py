@@ -19,9 +19,9 @@ from trialboot.writers import store
 
 _ASKED: Final = f"{store.RUN}/reach.asked.json"
 _ANSWERED: Final = f"{store.RUN}/reach.json"
-_MOST_WAITING: Final = 90.0
+_MAX_WAIT_SECONDS: Final = 90.0
 """Seconds: a little more than the service may take (TimeoutStartSec=)."""
-_LONGEST_ENVIRONMENT: Final = 1 << 20  # bytes
+_MAX_ENVIRONMENT_BYTES: Final = 1 << 20
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -57,7 +57,7 @@ def reach_from(
         lambda host: _enter(host, namespace),
         _ANSWERED,
         Answered,
-        limit=_MOST_WAITING,
+        limit=_MAX_WAIT_SECONDS,
         instance=str(namespace.pid),
     )
 
@@ -89,6 +89,6 @@ def work(host: Host, environment: BinaryIO) -> None:
     errors |= {way: error for way, error in again.items() if error != SILENCE}
     answered = Answered(
         errors=tuple(errors[way] for way in asked.ways),
-        service=parse_service(environment.read(_LONGEST_ENVIRONMENT)),
+        service=parse_service(environment.read(_MAX_ENVIRONMENT_BYTES)),
     )
     store.save(host, _ANSWERED, answered)

@@ -31,9 +31,9 @@ from trialboot.writers import store
 
 RECORD: Final = f"{store.RUN}/proof.json"
 MOST_PODS: Final = 3
-_MOST_PINGS: Final = 32
+_MAX_PINGS: Final = 32
 """The maximum number of pods that are pinged, and likewise of other nodes."""
-_LONGEST_PING: Final = 2.0
+_MAX_PING_SECONDS: Final = 2.0
 """Seconds; a pod of this node answers within a few milliseconds, or never."""
 _NODE: Final = Door(index=0, gateway="")
 """No fixed link or gateway: the node's pings follow its routes."""
@@ -86,7 +86,7 @@ def prove(host: Host, config: Config) -> Proof:
     if config.prove.enabled:
         proof = _reach_targets(host, config, pods)
     else:
-        proof = Proof(pods=tuple(pod.kind for pod in pods[:_MOST_PINGS]))
+        proof = Proof(pods=tuple(pod.kind for pod in pods[:_MAX_PINGS]))
     return replace(proof, pings=_ping(host, config, pods)) if config.prove.pings else proof
 
 
@@ -94,15 +94,15 @@ def _ping(host: Host, config: Config, pods: Sequence[Pod]) -> tuple[Ping, ...]:
     """Ping the pods of this node, and the ends of its tunnels on other nodes."""
     asked = [
         (Group.PODS, address, pod.programs)
-        for pod in pods[:_MOST_PINGS]
+        for pod in pods[:_MAX_PINGS]
         for address in pod.addresses
     ]
-    ends = tunnel_ends(read_network(host, attachments=()))[:_MOST_PINGS]
+    ends = tunnel_ends(read_network(host, attachments=()))[:_MAX_PINGS]
     asked += [(Group.NODES, address, (address,)) for address in ends]
     if not asked:
         return ()
     ways = [Way(means=Means.PING, address=address) for _, address, _ in asked]
-    seconds = min(config.prove.seconds, _LONGEST_PING)
+    seconds = min(config.prove.seconds, _MAX_PING_SECONDS)
     answered = reach_from(host, namespace_of(host, os.getpid()), _NODE, ways, seconds)
     if isinstance(answered, Unknown):
         raise HostError(answered.why)

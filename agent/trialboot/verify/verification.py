@@ -171,8 +171,8 @@ def _awaited(checks: tuple[Check, ...]) -> str:
     waiting = (
         check for check in checks if check.answer is not CheckAnswer.PASS and not is_idle(check)
     )
-    told = "; ".join(f"{check.name}: {check.reasons[0]}" for check in waiting)
-    return f"waiting for {told}" if told else "passing, settling"
+    reasons = "; ".join(f"{check.name}: {check.reasons[0]}" for check in waiting)
+    return f"waiting for {reasons}" if reasons else "passing, settling"
 
 
 def patience_of(settings: Verify) -> Patience:

@@ -25,7 +25,7 @@ from trialboot.core.facts import Unknown
 _SET_PANIC: Final = "trialboot doctor --set panic (a changed command line: it will be a trial)"
 _SET_WATCHDOG: Final = "trialboot doctor --set watchdog"
 _SET_EARLY: Final = "trialboot doctor --set watchdog-in-initrd (a changed initrd: a trial)"
-_OLD: Final = 3600.0
+_STALE_SECONDS: Final = 3600.0
 """The age in seconds at which the state file is stale. The daemon rewrites it after each verdict,
 every ten minutes by default."""
 _APPLY_BOARD: Final = (
@@ -61,11 +61,11 @@ def hardware_watchdog(host: Examined) -> DoctorRow:
 def runtime_watchdog(host: Examined) -> DoctorRow:
     """Judge whether systemd arms the watchdog. If not, an initrd does not arm it either."""
     seconds = host.watchdogs.runtime
-    good = "" if isinstance(seconds, Unknown) else _in_words(seconds)
+    good = "" if isinstance(seconds, Unknown) else _describe_timeout(seconds)
     return _judge(against_runtime(seconds), good, _if_watchdog(host, _SET_WATCHDOG), seconds)
 
 
-def _in_words(seconds: float) -> str:
+def _describe_timeout(seconds: float) -> str:
     return "after the device's own time" if math.isinf(seconds) else f"{seconds:.0f} s"
 
 
@@ -91,7 +91,7 @@ def reboot_watchdog(host: Examined) -> DoctorRow:
     if isinstance(seconds, Unknown):
         return unknown(seconds.why)
     if seconds:
-        return fine(_in_words(seconds))
+        return fine(_describe_timeout(seconds))
     text = "off: a roll-back whose shutdown hangs waits for somebody"
     return note(text, _if_watchdog(host, _SET_WATCHDOG))
 
@@ -223,7 +223,7 @@ def state_file(host: Examined) -> DoctorRow:
     if isinstance(age, Unknown):
         return unknown(age.why, remedy)
     text = f"{age / 60:.0f} min old"
-    return note(text, remedy) if age > _OLD else fine(text)
+    return note(text, remedy) if age > _STALE_SECONDS else fine(text)
 
 
 def fleet(host: Examined) -> DoctorRow | None:

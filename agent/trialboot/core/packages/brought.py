@@ -8,11 +8,11 @@ from trialboot.core.packages.change import PackageChange, touches_boot
 from trialboot.core.packages.transaction import Journal, Transaction
 from trialboot.core.timestamp import Timestamp
 
-_MOST_NAMES: Final = 3
+_MAX_NAMES: Final = 3
 _KERNELS: Final = ("linux-image-", "proxmox-kernel-", "pve-kernel-")
 """Name prefixes of dpkg's kernel packages. The package of one kernel has the release in its name;
 others, such as linux-image-amd64, always depend on the newest kernel."""
-_OF_RPM: Final = frozenset({"aarch64", "i686", "noarch", "x86_64"})
+_RPM_ARCHITECTURES: Final = frozenset({"aarch64", "i686", "noarch", "x86_64"})
 """Architecture names that rpm uses and dpkg does not."""
 
 
@@ -34,7 +34,11 @@ def brought_by(
 
     With a new kernel it is the run that installed the kernel, regardless of later runs.
     """
-    runs = [(run, rows) for run in reversed(journal) if run.time <= until and (rows := _rows(run))]
+    runs = [
+        (run, rows)
+        for run in reversed(journal)
+        if run.time <= until and (rows := _boot_changes(run))
+    ]
     if not runs:
         return None
     if new_kernel:
@@ -45,13 +49,13 @@ def brought_by(
     return _brought(run, rows, rows)
 
 
-def _rows(run: Transaction) -> list[PackageChange]:
+def _boot_changes(run: Transaction) -> list[PackageChange]:
     changes = run.changes if isinstance(run.changes, tuple) else ()
     return [row for row in changes if touches_boot((row.name,))]
 
 
 def _is_kernel(row: PackageChange, release: str) -> bool:
-    if row.architecture in _OF_RPM:
+    if row.architecture in _RPM_ARCHITECTURES:
         return row.name.startswith("kernel") and f"{row.after}.{row.architecture}" == release
     return row.name.startswith(_KERNELS) and release in row.name
 
@@ -59,8 +63,8 @@ def _is_kernel(row: PackageChange, release: str) -> bool:
 def _brought(
     run: Transaction, rows: Sequence[PackageChange], all_rows: Sequence[PackageChange]
 ) -> Brought:
-    chosen = rows[:_MOST_NAMES]
-    if chosen[0].architecture in _OF_RPM:
+    chosen = rows[:_MAX_NAMES]
+    if chosen[0].architecture in _RPM_ARCHITECTURES:
         return _by_dnf(run, chosen)
     # A new kernel is pulled in by a metapackage that depends on the newest one.
     followers = [name for name in _upgraded(all_rows) if name.startswith(_KERNELS)]

@@ -6,7 +6,7 @@ from typing import Final
 from trialboot.core.dataclass import dataclass
 from trialboot.core.packages.transaction import Condition, HalfDone
 
-_MOST_NAMES: Final = 3
+_MAX_NAMES: Final = 3
 _CUT_SHORT: Final = "half-installed"
 """dpkg's state for a package whose files match no single version. Configuring cannot fix it."""
 
@@ -33,23 +33,23 @@ def _rows(condition: Condition) -> Iterator[HalfInstalled]:
     packages = condition.half_done if isinstance(condition.half_done, tuple) else ()
     cut_short = [each for each in packages if each.state == _CUT_SHORT]
     others = [each for each in packages if each.state != _CUT_SHORT]
-    to_configure = [_told(others)] if others else []
+    to_configure = [_describe(others)] if others else []
     if isinstance(condition.updates, tuple) and condition.updates:
         # apt installs nothing until this is fixed.
         to_configure.append("dpkg was stopped in the middle of its records")
     if to_configure:
         yield HalfInstalled(what="; ".join(to_configure), command="dpkg --configure -a")
     if cut_short:
-        names = " ".join(each.name for each in cut_short[:_MOST_NAMES])
+        names = " ".join(each.name for each in cut_short[:_MAX_NAMES])
         command = f"apt-get install --reinstall {names}"
-        yield HalfInstalled(what=_told(cut_short), command=command)
+        yield HalfInstalled(what=_describe(cut_short), command=command)
     if isinstance(condition.unfinished, tuple):
         for run in condition.unfinished:
             # «history redo» does nothing if the files exist, and scripts may not have run.
             yield HalfInstalled(what=run, command="dnf reinstall PACKAGE")
 
 
-def _told(packages: Iterable[HalfDone]) -> str:
+def _describe(packages: Iterable[HalfDone]) -> str:
     states = [f"{each.name} is {each.state}" for each in packages]
-    more = len(states) - _MOST_NAMES
-    return ", ".join(states[:_MOST_NAMES]) + (f" and {more} more" if more > 0 else "")
+    more = len(states) - _MAX_NAMES
+    return ", ".join(states[:_MAX_NAMES]) + (f" and {more} more" if more > 0 else "")

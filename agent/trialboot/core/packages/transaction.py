@@ -126,14 +126,14 @@ def changed_count(transaction: Transaction) -> int | None:
     return len(transaction.changes) if transaction.changed is None else transaction.changed
 
 
-_COMMAND_AT_MOST: Final = 120
+_MAX_COMMAND_LENGTH: Final = 120
 
 
 def describe(transaction: Transaction) -> str:
     """Return one line: manager, command, user, number of packages, how it ended and why."""
     command, user = transaction.command, transaction.user
-    if len(command) > _COMMAND_AT_MOST:
-        command = f"{command[:_COMMAND_AT_MOST]}…"
+    if len(command) > _MAX_COMMAND_LENGTH:
+        command = f"{command[:_MAX_COMMAND_LENGTH]}…"
     origin = ", ".join(part for part in (command, f"by {user}" if user else "") if part)
     manager = f"{transaction.manager} ({origin})" if origin else transaction.manager
     why = f": {transaction.why}" if transaction.why else ""

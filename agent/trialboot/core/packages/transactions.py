@@ -98,8 +98,8 @@ def _last_of(journal: Journal, note: Note) -> Transaction | None:
 def _begin(journal: Journal, note: Note, alive: frozenset[int]) -> Journal:
     last = _last_of(journal, note)
     if last is not None and last.state is State.OPEN and _is_the_same_step(last, note):
-        return _with(journal, last, _heard(last, note))
-    if journal and _goes_on(journal[-1], note):
+        return _replaced(journal, last, _with_note(last, note))
+    if journal and _continues(journal[-1], note):
         before, newest = journal[:-1], _reopened(journal[-1], note)
     else:
         before, newest = journal, _opened(journal, note)
@@ -109,7 +109,7 @@ def _begin(journal: Journal, note: Note, alive: frozenset[int]) -> Journal:
 
 def _reopened(last: Transaction, note: Note) -> Transaction:
     return replace(
-        _heard(last, note),
+        _with_note(last, note),
         state=State.OPEN,
         why="",
         cycles=last.cycles + 1,
@@ -132,7 +132,7 @@ def _is_the_same_step(last: Transaction, note: Note) -> bool:
     return bool(names) and set(names) <= set(last.planned) and note.at - last.heard[0] <= QUIET
 
 
-def _goes_on(last: Transaction, note: Note) -> bool:
+def _continues(last: Transaction, note: Note) -> bool:
     """Return whether a beginning is another cycle of the newest transaction, and not a new one."""
     if (last.boot, last.leader) != (note.boot, leader_of(note)):
         return False
@@ -141,11 +141,11 @@ def _goes_on(last: Transaction, note: Note) -> bool:
     return last.closed_at is not None and note.at - last.closed_at <= QUIET
 
 
-def _heard(each: Transaction, note: Note) -> Transaction:
+def _with_note(each: Transaction, note: Note) -> Transaction:
     return replace(each, heard=(note.at, note.pid))
 
 
-def _with(journal: Journal, old: Transaction, new: Transaction) -> Journal:
+def _replaced(journal: Journal, old: Transaction, new: Transaction) -> Journal:
     return tuple(new if each is old else each for each in journal)
 
 
@@ -168,7 +168,7 @@ def _end(journal: Journal, note: Note) -> Journal:
         lone = _closed(_opened(journal, note), note)
         return (*journal, replace(lone, why="its beginning was not told"))
     is_inside = last.frontend and note.event == "dpkg-end" and last.state is State.OPEN
-    return _with(journal, last, _heard(last, note) if is_inside else _closed(last, note))
+    return _replaced(journal, last, _with_note(last, note) if is_inside else _closed(last, note))
 
 
 def _may_end(last: Transaction, note: Note) -> bool:
@@ -180,7 +180,7 @@ def _may_end(last: Transaction, note: Note) -> bool:
 
 def _closed(each: Transaction, note: Note) -> Transaction:
     return replace(
-        _heard(each, note), state=State.CLOSED, why="", closed_at=note.at, settled=False
+        _with_note(each, note), state=State.CLOSED, why="", closed_at=note.at, settled=False
     )
 
 

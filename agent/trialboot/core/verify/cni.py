@@ -169,7 +169,7 @@ PROFILES: Final = (
 
 SERVICE_PROXIES: Final = ("kube-proxy",)
 """Agents that belong to no profile. With most CNIs they make Services reachable."""
-_OF_ONE_POD: Final = regex(r"bw(?:p|cali)[0-9a-z]+")
+_BANDWIDTH_DEVICE: Final = regex(r"bw(?:p|cali)[0-9a-z]+")
 """Devices that limit one pod's bandwidth: containernetworking/plugins meta/bandwidth, Calico."""
 _TO_OTHER_NODES: Final = regex(r"wireguard\.cali|wg-v6\.cali|antrea-wg0")
 """Devices over which a CNI routes each other node's pods without a gateway.
@@ -235,7 +235,7 @@ def pod_class(link: str) -> str | None:
 
 def is_temporary(link: str) -> bool:
     """Return whether a device is short-lived: a starting CNI's probe, or one pod's device."""
-    if _OF_ONE_POD.fullmatch(link):
+    if _BANDWIDTH_DEVICE.fullmatch(link):
         return True
     return any(p.temporary and p.temporary.fullmatch(link) for p in PROFILES)
 

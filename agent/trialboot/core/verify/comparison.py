@@ -184,15 +184,17 @@ def _renames(promised: tuple[NodeLink, ...], present: tuple[NodeLink, ...]) -> d
     """
     same: dict[str, str] = {}
     for address in (attrgetter("mac"), attrgetter("bus")):
-        before = _by(address, [link for link in promised if link.name not in same])
-        now = _by(address, [link for link in present if link.name not in same.values()])
+        before = _by_address(address, [link for link in promised if link.name not in same])
+        now = _by_address(address, [link for link in present if link.name not in same.values()])
         same |= {link.name: now[key].name for key, link in before.items() if key in now}
     renames = {old: new for old, new in same.items() if new != old}
     lost = {link.name for link in promised} - same.keys()
     return renames if lost.isdisjoint(renames.values()) else {}
 
 
-def _by(address: Callable[[NodeLink], str], links: Iterable[NodeLink]) -> dict[str, NodeLink]:
+def _by_address(
+    address: Callable[[NodeLink], str], links: Iterable[NodeLink]
+) -> dict[str, NodeLink]:
     """Index devices by an address, leaving out those that have none or share one.
 
     Only plain devices: a bond or a VLAN has the MAC of the device below it.
@@ -252,12 +254,12 @@ def program_excuse(case: Case, item: Role | PodRole) -> str:
         return "not the CNI's"
     if isinstance(item, Role) and is_link_excused(case, item.place.removeprefix("dev:")):
         return ITS_LINK
-    if case.changed and _is_at_work(case, item, owner):
+    if case.changed and _attaches_others(case, item, owner):
         return CHANGED
     return ""
 
 
-def _is_at_work(case: Case, item: Role | PodRole, owner: str) -> bool:
+def _attaches_others(case: Case, item: Role | PodRole, owner: str) -> bool:
     """Return whether the owner still attaches other programs, as when one feature is disabled.
 
     For a program of pods, the others must be on the same class of pods, and the program itself

@@ -133,7 +133,7 @@ def learn(
     parts: dict[str, Any] = {f.name: getattr(summary, f.name) for f in fields(summary)}
     for name, part in parts.items():
         if isinstance(part, Unknown):
-            return Unknown(f"{_PART_WORDS.get(name, name.replace('_', ' '))}: {part.why}")
+            return Unknown(f"{_PART_LABELS.get(name, name.replace('_', ' '))}: {part.why}")
     return Contract(
         format=FORMAT,
         learned_at=at,
@@ -145,7 +145,7 @@ def learn(
     )
 
 
-_PART_WORDS: Final = {"roles": "eBPF attachments", "pods": "links"}
+_PART_LABELS: Final = {"roles": "eBPF attachments", "pods": "links"}
 
 
 def cni_promise(cni: Cni) -> CniPromise | Unknown:

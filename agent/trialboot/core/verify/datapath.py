@@ -111,12 +111,12 @@ def _uncovered(
         bare = there - has
         are_others = bare <= base - promised.carried and (has > bare or not case.may_get_pods)
         if has * base < promised.carried * there and not are_others:
-            what, where = _words(promised)
+            what, where = _sentence_parts(promised)
             share = f"{what} is on {has} of {there} pod interfaces {where}"
             yield promised, f"{share}, was on {promised.carried} of {base}"
 
 
-def _words(promised: PodRole | PodRoutes | PodRules) -> tuple[str, str]:
+def _sentence_parts(promised: PodRole | PodRoutes | PodRules) -> tuple[str, str]:
     """Return the two parts of the sentence: what the pods should have, and on which pods."""
     if isinstance(promised, PodRole):
         return f"eBPF {promised.role.program}", f"{promised.pods} {promised.role.direction}"

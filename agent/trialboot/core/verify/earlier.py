@@ -76,17 +76,17 @@ def keep_undecided(
     For an agent that was in a crash loop, this ends by itself once the agent is old enough.
     """
     return tuple(
-        _opened(check, [f.subject for f in failures if f.check == check.name and f.lasts])
+        _undecided(check, [f.subject for f in failures if f.check == check.name and f.lasts])
         if check.answer is not CheckAnswer.FAIL
         else check
         for check in checks
     )
 
 
-def _opened(check: Check, subjects: Sequence[str]) -> Check:
+def _undecided(check: Check, subjects: Sequence[str]) -> Check:
     if not subjects:
         return check
-    words = first_reasons(list(map(_words, subjects)), f"the check «{check.name}»")
+    words = first_reasons(list(map(_reason, subjects)), f"the check «{check.name}»")
     return replace(
         check,
         answer=CheckAnswer.NO_VERDICT,
@@ -97,7 +97,7 @@ def _opened(check: Check, subjects: Sequence[str]) -> Check:
     )
 
 
-def _words(subject: str) -> str:
+def _reason(subject: str) -> str:
     if subject.startswith("agent: "):
         return f"{subject.removeprefix('agent: ')} did not stay up earlier in this boot"
     return f"failed earlier in this boot, and nothing of it is left to look at: {subject}"

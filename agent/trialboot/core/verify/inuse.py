@@ -15,11 +15,11 @@ from trialboot.core.verify.loadtest import Accepted, KeptObject
 
 XDP: Final = 6  # BPF_PROG_TYPE_XDP
 XDP_OBJECT: Final = "bpf_xdp.o"
-_OF_NETWORKS: Final = frozenset({3, XDP, 9, 18})  # tc, XDP, sockets of a cgroup, their addresses
+_NETWORK_TYPES: Final = frozenset({3, XDP, 9, 18})  # tc, XDP, sockets of a cgroup, their addresses
 _ENTRIES: Final = frozenset(PROGRAMS)
 """Entry points: unless one of them is attached, no other program of the object is reached."""
 _TAIL_CALL: Final = "tail_"
-_OF_PODS: Final = frozenset({"cil_from_container", "handle_xgress"})
+_POD_PROGRAMS: Final = frozenset({"cil_from_container", "handle_xgress"})
 """Programs that are loaded only while there are pods (cilium/cilium: bpf/bpf_lxc.c, 1.10 on)."""
 
 
@@ -46,7 +46,7 @@ def programs_in_use(
     """
     is_xdp = object_name.endswith(XDP_OBJECT)
     alike = [one for one in loaded if (one.kind == XDP) is is_xdp]
-    if any(one.kind in _OF_NETWORKS and not one.name for one in alike):
+    if any(one.kind in _NETWORK_TYPES and not one.name for one in alike):
         return None
     whole = {one.name for one in alike if not one.is_cut}
     cut = tuple({one.name for one in alike if one.is_cut})
@@ -63,7 +63,7 @@ def programs_in_use(
 
 def _may_be_absent(program: str) -> bool:
     """Return whether a program may be needed that is not loaded now."""
-    return program in _OF_PODS or (owner_of(program) != "other" and program not in _ENTRIES)
+    return program in _POD_PROGRAMS or (owner_of(program) != "other" and program not in _ENTRIES)
 
 
 # --- the fewest objects that hold them ----------------------------------------------------------
@@ -75,15 +75,15 @@ def fewest_objects(objects: Sequence[KeptObject]) -> tuple[KeptObject, ...]:
     Objects that were compiled on this node are always kept, and come before the others, because
     their constants differ too. The same goes for an object whose programs in use are not known.
     """
-    told = [one for one in objects if one.used and one.shipped]
-    chosen = _cover(told)
+    optional = [one for one in objects if one.used and one.shipped]
+    chosen = _cover(optional)
     for one in sorted(chosen, key=_unused, reverse=True):
         others = [other for other in chosen if other is not one]
         if _tags([one]) <= _tags(others):
             chosen = others
-    kept = [one for one in told if one in chosen]
+    kept = [one for one in optional if one in chosen]
     kept.sort(key=lambda one: len(one.used), reverse=True)
-    return (*(one for one in objects if one not in told), *kept)
+    return (*(one for one in objects if one not in optional), *kept)
 
 
 def _cover(objects: Sequence[KeptObject]) -> list[KeptObject]:

@@ -139,11 +139,11 @@ def _judge_at_deadline(samples: Sequence[Sample], patience: Patience) -> Verdict
 
 def _without_waiting(sample: Sample) -> Sample:
     """Return the sample with its waiting checks passed, and what they awaited as not tried."""
-    checks = tuple(_not_come(check) if check.waits else check for check in sample.checks)
+    checks = tuple(_as_not_tried(check) if check.waits else check for check in sample.checks)
     return replace(sample, checks=checks)
 
 
-def _not_come(check: Check) -> Check:
+def _as_not_tried(check: Check) -> Check:
     return replace(
         check,
         answer=CheckAnswer.PASS,
@@ -197,11 +197,11 @@ def with_true_answers(verdict: Verdict) -> Verdict:
 
 def _answered(check: Check) -> Check:
     """Return the check with `no_verdict` instead of `pass` if it was idle or incomplete."""
-    told = replace(check, idle="", untried=())
+    cleared = replace(check, idle="", untried=())
     if check.answer is not CheckAnswer.PASS or not (check.idle or check.untried):
-        return told
+        return cleared
     if check.untried:
         reasons = {reason.removeprefix(NOT_TRIED) for reason in check.untried}
         notes = tuple(note for note in check.notes if note not in reasons)
-        return replace(told, answer=CheckAnswer.NO_VERDICT, reasons=check.untried, notes=notes)
-    return replace(told, answer=CheckAnswer.NO_VERDICT, notes=(check.idle, *check.notes))
+        return replace(cleared, answer=CheckAnswer.NO_VERDICT, reasons=check.untried, notes=notes)
+    return replace(cleared, answer=CheckAnswer.NO_VERDICT, notes=(check.idle, *check.notes))

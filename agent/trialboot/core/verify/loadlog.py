@@ -24,7 +24,7 @@ _PROGRAM: Final = regex(r"libbpf: failed to load program '(?P<program>.*)'")
 _PER_FUNCTION: Final = regex(r"subprog \d+ \(.*\) \w+ insns_self ")
 """Statistics of Linux 7.3: one line for each function, all after the reason."""
 _UNRESOLVED: Final = "<invalid CO-RE relocation>"
-_LONGEST_LINE: Final = 400
+_MAX_LINE_LENGTH: Final = 400
 
 
 def parse_failure(messages: Sequence[str], names: Mapping[str, str]) -> RefusedProgram | Unknown:
@@ -33,7 +33,7 @@ def parse_failure(messages: Sequence[str], names: Mapping[str, str]) -> RefusedP
     `names` maps the text of strerror(3) to an errno's name. Without the verifier's own log nothing
     counts as refused: a security module or a lack of memory can cause EPERM too.
     """
-    lines = [line[:_LONGEST_LINE] for line in messages if "Retrying" not in line]
+    lines = [line[:_MAX_LINE_LENGTH] for line in messages if "Retrying" not in line]
     failure = _last_failure(lines)
     if failure is None:
         texts = [line.removeprefix("libbpf: ").strip() for line in lines]

@@ -22,9 +22,9 @@ _CNI_CHECKS: Final = frozenset({CheckName.ROLES, CheckName.PODS, CheckName.AGENT
 _STATISTICS: Final = ("processed ", "insns processed ", "verification time ", "stack depth ")
 _LIMIT: Final = 1_000_000
 """The verifier's limit, in instructions: BPF_COMPLEXITY_LIMIT_INSNS of kernel/bpf/verifier.c."""
-_NOTED: Final = 100_000
+_NOTE_ABOVE: Final = 100_000
 """Programs with more verified instructions than this get a note."""
-_WARNED: Final = 400_000
+_WARN_ABOVE: Final = 400_000
 """The next kernel may refuse programs with more verified instructions than this."""
 
 
@@ -299,9 +299,9 @@ def headroom_note(program: str, instructions: int) -> str:
     It is never judged, because counts were measured to differ two to five times between kernels,
     in both directions.
     """
-    if instructions <= _NOTED:
+    if instructions <= _NOTE_ABOVE:
         return ""
-    word = "warning: " if instructions > _WARNED else ""
+    word = "warning: " if instructions > _WARN_ABOVE else ""
     return f"{word}{program} took the verifier {instructions:,} of {_LIMIT:,} instructions"
 
 

@@ -33,9 +33,9 @@ from trialboot.core.verify.sysctls import promised_sysctls
 
 TUNNEL: Final = "tun"
 """tun and tap devices: they exist as long as a VPN or a virtual machine runs."""
-_OF_A_PROGRAM: Final = frozenset({TUNNEL, "macvtap", "ipvtap"})
+_PROCESS_OWNED_KINDS: Final = frozenset({TUNNEL, "macvtap", "ipvtap"})
 _CONTAINERS: Final = frozenset({"veth", "netkit"})
-_OF_ANY_NAMESPACE: Final = frozenset({"netfilter", "sockmap"})
+_HOOKS_WITHOUT_NAMESPACE: Final = frozenset({"netfilter", "sockmap"})
 """Hooks for which bpf(2) does not show the network namespace: a pod's looks like the node's."""
 _T = TypeVar("_T")
 _F = TypeVar("_F")
@@ -142,7 +142,7 @@ def _placed(
     """
     for one in attachments:
         device = one.place.removeprefix("dev:")
-        if owner_of(one.program) in {"systemd", "tools"} or one.hook in _OF_ANY_NAMESPACE:
+        if owner_of(one.program) in {"systemd", "tools"} or one.hook in _HOOKS_WITHOUT_NAMESPACE:
             continue
         if is_temporary(device):
             continue
@@ -187,7 +187,7 @@ def _pods(links: tuple[Link, ...], class_of: PodClass) -> tuple[tuple[str, int],
 def _node_links(links: tuple[Link, ...], class_of: PodClass) -> tuple[NodeLink, ...]:
     node = [link for link in links if class_of(link.name) is None and not is_temporary(link.name)]
     plain = {link.name for link in node if not link.kind}
-    bridges = {link.master for link in node if link.kind not in _OF_A_PROGRAM}
+    bridges = {link.master for link in node if link.kind not in _PROCESS_OWNED_KINDS}
     return tuple(
         sorted(
             NodeLink(
@@ -215,7 +215,7 @@ def _is_lasting(link: Link, bridges: set[str], plain: set[str]) -> bool:
         return link.name in bridges
     if link.master in plain:
         return False
-    return link.kind not in _OF_A_PROGRAM
+    return link.kind not in _PROCESS_OWNED_KINDS
 
 
 def _pod_ports(links: tuple[Link, ...], class_of: PodClass) -> tuple[PodPorts, ...]:

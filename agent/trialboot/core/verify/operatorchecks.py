@@ -13,7 +13,7 @@ from trialboot.core.verify.checkname import CheckName
 from trialboot.core.verify.verdict import Check, CheckAnswer, check_of, first_reasons
 
 _ANSWERS: Final = {0: CheckAnswer.PASS, 2: CheckAnswer.FAIL}
-_LONGEST_LINE: Final = 200
+_MAX_LINE_LENGTH: Final = 200
 
 
 class CheckLevel(Word):
@@ -52,7 +52,7 @@ def judge_result(
     why = (
         ""
         if answer is CheckAnswer.PASS
-        else f"said {_last_line(text)} ({_exit_words(code, seconds)})"
+        else f"said {_last_line(text)} ({_describe_exit(code, seconds)})"
     )
     return OperatorCheck(
         name=name, level=level, answer=answer, why=why, output=text, seconds=seconds
@@ -103,11 +103,11 @@ def _sentences(checks: Iterable[OperatorCheck]) -> tuple[str, ...]:
 
 def _last_line(text: str) -> str:
     last = next((line.strip() for line in reversed(text.splitlines()) if line.strip()), "")
-    cut = last if len(last) <= _LONGEST_LINE else f"{last[:_LONGEST_LINE]}..."
+    cut = last if len(last) <= _MAX_LINE_LENGTH else f"{last[:_MAX_LINE_LENGTH]}..."
     return f"«{cut}»" if cut else "nothing"
 
 
-def _exit_words(code: int | None, seconds: float) -> str:
+def _describe_exit(code: int | None, seconds: float) -> str:
     if code is None:
         return f"no end within {seconds:.0f} s"
     return f"ended by signal {-code}" if code < 0 else f"exit {code}"

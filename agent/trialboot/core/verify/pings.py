@@ -14,7 +14,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.language import Word
 from trialboot.core.verify.facts import Network
 
-_LINE: Final = "ping "
+_PREFIX: Final = "ping "
 """The prefix that distinguishes a stored ping from a stored target of the active proof."""
 _TUNNELS: Final = frozenset({"vxlan", "geneve"})
 _ENOUGH_NODES: Final = 2
@@ -99,7 +99,7 @@ def remembered_pings(pings: Iterable[Ping], before: tuple[str, ...]) -> tuple[st
     kept = [
         line
         for line in before
-        if is_ping(line) and not any(line.startswith(_beginning(*group)) for group in groups)
+        if is_ping(line) and not any(line.startswith(_line_prefix(*group)) for group in groups)
     ]
     for asked in groups.values():
         silent = {line for ping in asked if not ping.answered for line in _lines(ping)}
@@ -110,7 +110,7 @@ def remembered_pings(pings: Iterable[Ping], before: tuple[str, ...]) -> tuple[st
 
 def is_ping(line: str) -> bool:
     """Return whether a stored line is about a ping, not about a target of the operator's."""
-    return line.startswith(_LINE)
+    return line.startswith(_PREFIX)
 
 
 def _grouped(pings: Iterable[Ping]) -> dict[tuple[Group, str], list[Ping]]:
@@ -120,12 +120,12 @@ def _grouped(pings: Iterable[Ping]) -> dict[tuple[Group, str], list[Ping]]:
     return groups
 
 
-def _beginning(group: Group, family: str) -> str:
-    return f"{_LINE}{_STORED[group]} {family} "
+def _line_prefix(group: Group, family: str) -> str:
+    return f"{_PREFIX}{_STORED[group]} {family} "
 
 
 def _lines(ping: Ping) -> list[str]:
-    return [f"{_beginning(ping.group, ping.family)}{name}" for name in ping.names]
+    return [f"{_line_prefix(ping.group, ping.family)}{name}" for name in ping.names]
 
 
 def _counted(asked: list[Ping]) -> str:

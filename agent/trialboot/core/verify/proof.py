@@ -18,7 +18,7 @@ from trialboot.core.verify.pings import Ping, is_ping, judge_pings, remembered_p
 from trialboot.core.verify.verdict import NOT_TRIED, Check, CheckAnswer, check_of
 
 _WAY: Final = regex(r"(tcp|ping)://(?:\[([0-9a-f:.]+)\]|([0-9.]+))(?::([0-9]{1,5}))?")
-_MOST_PORT: Final = 65535
+_MAX_PORT: Final = 65535
 TARGETS: Final = "targets from inside pods"
 """The kind of traffic that goes to the operator's targets. The other kinds are pings."""
 
@@ -101,8 +101,8 @@ def _way(word: str) -> Way:
     means, bracketed, bare, digits = match.groups()
     address = str(ip_address(bracketed or bare))  # its ValueError is clear enough
     port = int(digits or 0)
-    if (means == Means.TCP) != (0 < port <= _MOST_PORT):
-        raise ValueError(f"{word!r}: tcp takes a port from 1 to {_MOST_PORT}, ping takes none")
+    if (means == Means.TCP) != (0 < port <= _MAX_PORT):
+        raise ValueError(f"{word!r}: tcp takes a port from 1 to {_MAX_PORT}, ping takes none")
     return Way(means=Means(means), address=address, port=port)
 
 

@@ -17,7 +17,7 @@ from trialboot.core.verify.pings import OTHER_NODES
 from trialboot.core.verify.verdict import Check, Finding, Verdict, broken_by, check_of
 from trialboot.core.words import Outcome
 
-_OF_THE_NODE: Final = frozenset({"", "bond", "team", "vlan", "macvlan", "ipvlan"})
+_NODE_LINK_KINDS: Final = frozenset({"", "bond", "team", "vlan", "macvlan", "ipvlan"})
 """Kinds of links that no CNI makes to connect nodes or pods."""
 
 
@@ -85,7 +85,7 @@ def _made_by_agents(contract: Contract) -> Iterator[str]:
     ):  # fmt: skip
         yield from (promise.subject for promise in part)
     masters = {link.master for link in contract.links}
-    links = (link for link in contract.links if link.kind not in _OF_THE_NODE)
+    links = (link for link in contract.links if link.kind not in _NODE_LINK_KINDS)
     made = {link.name for link in links if link.name not in masters}
     yield from (link.subject for link in contract.links if link.name in made)
     yield from (route.subject for route in contract.routes if route.link in made)

@@ -24,7 +24,7 @@ _LOCAL_TABLE: Final = 255
 _REDIRECT, _KERNEL, _BOOT, _STATIC, _RA, _DHCP = 1, 2, 3, 4, 9, 16  # rtnetlink.h
 _CONFIGURED: Final = frozenset({0, _STATIC, _DHCP})
 """Protocols of routes that come from the node's own configuration, whatever their gateway."""
-_ITS_GATEWAY: Final = _CONFIGURED | {_KERNEL, _BOOT}
+_FIXED_GATEWAY: Final = _CONFIGURED | {_KERNEL, _BOOT}
 """Routes of other protocols are learned from routers, by advertisement or a routing daemon."""
 _LINK_PREFIXES: Final = ("fe80:", "ff00:")
 """IPv6 link-local and multicast prefixes. Every link has them, so they are ignored."""
@@ -79,10 +79,10 @@ def node_routes(network: Network, class_of: PodClass) -> tuple[NodeRoute, ...] |
         return network.routes
     if isinstance(network.addresses, Unknown):
         return Unknown(f"addresses: {network.addresses.why}")
-    usual = _on_all(network.routes)
+    usual = _common_unknown_attributes(network.routes)
     own = (
         # Which of several routers advertised itself last is not a property of the node.
-        r if r.protocol in _ITS_GATEWAY else replace(r, gateway="", more=())
+        r if r.protocol in _FIXED_GATEWAY else replace(r, gateway="", more=())
         for r in network.routes
         if _is_relevant(r) and _is_configured(r) and class_of(r.link) is None
     )
@@ -104,7 +104,7 @@ def node_routes(network: Network, class_of: PodClass) -> tuple[NodeRoute, ...] |
     return tuple(sorted(found))
 
 
-def _on_all(facts: Iterable[Route | Rule]) -> Mapping[int, set[str]]:
+def _common_unknown_attributes(facts: Iterable[Route | Rule]) -> Mapping[int, set[str]]:
     """Return, by family, the unknown attributes that all routes or rules have in common.
 
     They reflect how this kernel reports routes, and say nothing about any particular route.
@@ -204,7 +204,7 @@ def node_rules(network: Network, class_of: PodClass) -> tuple[NodeRule, ...] | U
         return network.rules
     if isinstance(network.addresses, Unknown):
         return Unknown(f"addresses: {network.addresses.why}")
-    usual = _on_all(network.rules)
+    usual = _common_unknown_attributes(network.rules)
     own = {address.address.partition("/")[0] for address in network.addresses}
     found = {
         NodeRule(

@@ -48,13 +48,13 @@ _BOOT: Final = 3
 """RTPROT_BOOT: the protocol of a route that was added without one."""
 _ADVERTISED: Final = 9
 """RTPROT_RA: routes that any router on the local network may advertise, to any destination."""
-_OF_PODS: Final = frozenset({"veth", "openvswitch"})
+_POD_LINK_KINDS: Final = frozenset({"veth", "openvswitch"})
 """Kinds of devices, besides pod bridges, through which a node reaches its own pods."""
 _HOST: Final = frozenset({"32", "128"})
 """Prefix lengths of a single address."""
 _MTU: Final = "mtu "
 _Own = TypeVar("_Own", NodeRoute, NodeRule)
-_SORTS: Final[dict[type, str]] = {
+_ENTRY_NAMES: Final[dict[type, str]] = {
     Neighbours: "permanent neighbour",
     Tunnels: "entry of the forwarding table",
 }
@@ -66,15 +66,15 @@ def routes(case: Case) -> Check:
     if isinstance(now, Unknown):
         return check_of(CheckName.ROUTES, undecided=[f"routes: {now.why}"])
     lost, new = _differences(case.contract.routes, now)
-    beside: dict[tuple[str, int, int], list[NodeRoute]] = {}
+    siblings: dict[tuple[str, int, int], list[NodeRoute]] = {}
     for route in now:
         if route.destination != OWN_PODS:
-            beside.setdefault(_place_of(route), []).append(route)
+            siblings.setdefault(_place_of(route), []).append(route)
     missing = [
         (
             route,
             f"route {route} is gone",
-            _route_excuse(case, route, beside.get(_place_of(route), ())),
+            _route_excuse(case, route, siblings.get(_place_of(route), ())),
         )
         for route in lost
     ]
@@ -101,7 +101,7 @@ def _differences(
     promised: Collection[_Own], now: Collection[_Own]
 ) -> tuple[list[_Own], list[_Own]]:
     """Return the promised routes or rules that are gone, and those that are new."""
-    present, known = _words_by_fields(now), _words_by_fields(promised)
+    present, known = _attributes_by_fields(now), _attributes_by_fields(promised)
     lost = [
         one
         for one in promised
@@ -120,7 +120,7 @@ def _bare(one: _Own) -> _Own:
     return replace(one, more=()) if one.more else one
 
 
-def _words_by_fields(items: Iterable[_Own]) -> dict[_Own, list[tuple[str, ...]]]:
+def _attributes_by_fields(items: Iterable[_Own]) -> dict[_Own, list[tuple[str, ...]]]:
     found: dict[_Own, list[tuple[str, ...]]] = {}
     for item in items:
         found.setdefault(_bare(item), []).append(item.more)
@@ -138,7 +138,7 @@ def _is_same(before: tuple[str, ...], now: tuple[str, ...]) -> bool:
     return set(before) <= set(now) and all(words.startswith(UNREAD) for words in new)
 
 
-def _route_excuse(case: Case, route: NodeRoute, beside: Collection[NodeRoute]) -> str:
+def _route_excuse(case: Case, route: NodeRoute, siblings: Collection[NodeRoute]) -> str:
     """Return why a route of the node may be missing; empty if it must be present.
 
     `siblings` are the current routes with the same link, family and table.
@@ -151,20 +151,20 @@ def _route_excuse(case: Case, route: NodeRoute, beside: Collection[NodeRoute]) -
         return _PASSES_ON
     if case.changed and (route.kind == "local" or route.destination == OWN_PODS):
         return CHANGED
-    return _replacement(case, route, beside)
+    return _replacement(case, route, siblings)
 
 
-def _replacement(case: Case, route: NodeRoute, beside: Collection[NodeRoute]) -> str:
+def _replacement(case: Case, route: NodeRoute, siblings: Collection[NodeRoute]) -> str:
     """Return why a lost route counts as replaced by an equivalent one; empty if it does not."""
     if route.destination == OWN_PODS:
         pods = Counter(dict(or_empty(case.now.pods)))
         of_family = (routes for routes in case.now.pod_routes if routes.family == route.family)
         return _EACH_ITS_OWN if any(r.carried >= pods[r.pods] for r in of_family) else ""
-    if any(_without_mtu(other) == _without_mtu(route) for other in beside):
+    if any(_without_mtu(other) == _without_mtu(route) for other in siblings):
         return _NEW_MTU
     if _is_advertised(case, route):
         return _NEW_PREFIX
-    if not beside or not _leads_to_own_pods(case, route.link):
+    if not siblings or not _leads_to_own_pods(case, route.link):
         return ""
     address, _, length = route.destination.partition("/")
     is_alone = length in _HOST and is_in_own_block(case.network, address)
@@ -192,7 +192,7 @@ def _leads_to_own_pods(case: Case, name: str) -> bool:
     link = case.promised_links.get(name)
     if link is None or name in case.default_links:
         return False
-    return link.kind in _OF_PODS or not link.lasting
+    return link.kind in _POD_LINK_KINDS or not link.lasting
 
 
 def _lost_remote(case: Case) -> Iterator[tuple[RemoteRoutes, str, bool]]:
@@ -319,7 +319,7 @@ def neighbours(case: Case) -> Check:
     links = {link.name for link in or_empty(case.now.links)}
     known = {one.subject for one in (*or_empty(now), *or_empty(tunnels))}
     lost = [
-        (one, f"no {_SORTS[type(one)]} of {one.link} is left", one.link in links)
+        (one, f"no {_ENTRY_NAMES[type(one)]} of {one.link} is left", one.link in links)
         for one in promises
         if one.subject not in known
     ]

@@ -52,7 +52,7 @@ def unit_check(units: tuple[Unit, ...] | Unknown, refusals: Sequence[str]) -> Ch
     if isinstance(units, Unknown):
         return check_of(CheckName.UNITS, undecided=[f"services: {units.why}"])
     down = [unit for unit in units if unit.state is not UnitState.ACTIVE]
-    reasons = [f"{unit.name} is {unit.state}{_often(unit.restarts)}" for unit in down]
+    reasons = [f"{unit.name} is {unit.state}{_restart_suffix(unit.restarts)}" for unit in down]
     looping = any(unit.restarts >= RESTARTS_THAT_PROVE for unit in down)
     if looping:
         reasons += [f"the kernel refused it: {line}" for line in refusals]
@@ -128,7 +128,7 @@ def refusals_of_missing(checks: Sequence[Check], cni: Cni) -> tuple[str, ...]:
         for agent in or_empty(cni.agents)
         for line in agent.refusals
         if DECISIVE.search(line)
-        and (_names(line, missing) or _explains(line, _own_programs(agent.name, missing)))
+        and (_names_any(line, missing) or _explains(line, _own_programs(agent.name, missing)))
     )
 
 
@@ -137,7 +137,7 @@ def _own_programs(agent: str, programs: Iterable[str]) -> set[str]:
     return {program for program in programs if owner_of(program) in own}
 
 
-def _names(line: str, missing: set[str]) -> bool:
+def _names_any(line: str, missing: set[str]) -> bool:
     """Return whether a refusal names one of these programs, whichever CNI they belong to."""
     refused = {name[:KERNEL_KEEPS] for name in _REFUSED.findall(line)}
     return any(program[:KERNEL_KEEPS] in refused for program in missing)
@@ -173,7 +173,7 @@ def first_agents_check(cni: Cni) -> Check:
     return check_of(CheckName.AGENTS, undecided=missing, waits=True, idle=idle)
 
 
-def _often(restarts: int, what: str = "") -> str:
+def _restart_suffix(restarts: int, what: str = "") -> str:
     """Return how often something was restarted, as the end of a sentence; empty if never."""
     times = "once" if restarts == 1 else f"{restarts} times"
     return f", {what}restarted {times} in this boot" if restarts else ""
@@ -182,7 +182,7 @@ def _often(restarts: int, what: str = "") -> str:
 def _trouble(name: str, processes: Sequence[Agent], restarts: int) -> str:
     """Return what is wrong with an agent that does not run or stay up; empty for a healthy one."""
     ages = [agent.age for agent in processes if agent.age > 0]
-    often = _often(restarts, "its container was ")
+    often = _restart_suffix(restarts, "its container was ")
     if not ages:
         return f"{name} does not run, it did before{often}"
     if restarts >= RESTARTS_THAT_PROVE and max(ages) < LOOPING_SECONDS:
