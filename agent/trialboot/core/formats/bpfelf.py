@@ -14,13 +14,13 @@ SYMBOL: Final = struct.Struct("<IBBHQQ")
 RELOCATION: Final = struct.Struct("<QQ")
 _RELOCATABLE, _BPF = 1, 247  # ET_REL, EM_BPF
 _EXECUTABLE: Final = 4  # SHF_EXECINSTR
-_LONGEST_NAME: Final = 4096
-"""Bytes of a name: thousands of sections may name the same millions of bytes."""
+_MAX_NAME_BYTES: Final = 4096
+"""The maximum length of a name, in bytes: thousands of sections may share one huge string."""
 
 
 @dataclass(frozen=True, slots=True)
 class Section:
-    """One row of the table of sections."""
+    """One entry of the section table."""
 
     name: str
     kind: int
@@ -33,7 +33,7 @@ class Section:
 
 @dataclass(frozen=True, slots=True)
 class Symbol:
-    """One symbol; `at` is where it stands in the file."""
+    """One symbol; `at` is its offset in the file."""
 
     at: int
     name_at: int
@@ -70,8 +70,8 @@ def read_sections(content: bytes | bytearray) -> list[Section]:
 
 
 def text(content: bytes | bytearray, at: int) -> str:
-    """Return the text that begins there and ends with NUL."""
-    end = content.find(b"\0", at, at + _LONGEST_NAME)
+    """Return the NUL-terminated string at offset `at`."""
+    end = content.find(b"\0", at, at + _MAX_NAME_BYTES)
     return content[at : max(end, at)].decode(errors="replace")
 
 
@@ -92,7 +92,7 @@ def read_relocations(content: bytes | bytearray, table: Section) -> Iterator[Rel
 
 
 def program_names(raw: bytes) -> frozenset[str]:
-    """Return the names of the programs in an object. Raises `ValueError` if it is not whole."""
+    """Return the names of the programs in an object. Raises `ValueError` if it is damaged."""
     try:
         sections = read_sections(raw)
         tables = [one for one in sections if one.kind == SYMBOLS]

@@ -1,6 +1,6 @@
 """Patches compiled eBPF objects of Cilium so that libbpf can load them.
 
-Cilium's own loader knows a kind of pinning that libbpf does not (16: replace what is pinned), and
+Cilium's own loader supports a pinning mode that libbpf does not (16: replace the pinned map), and
 accepts static functions as programs. The patch changes only flags and references in place: the
 file keeps its length and its instructions. Formats: elf(5); Documentation/bpf/btf.rst of the
 kernel.
@@ -19,7 +19,7 @@ _PROGRAM_SECTIONS: Final = ("tc/", "xdp/")
 """Prefixes of the sections whose static functions are programs."""
 
 _GLOBAL_FUNCTION: Final = 0x12
-_SIZE_AT: Final = 32  # of sh_size in the row of a section
+_SIZE_AT: Final = 32  # offset of sh_size in a section header
 _PIN_BY_NAME: Final = 1
 _KNOWN_PINNING: Final = (0, _PIN_BY_NAME)
 
@@ -27,7 +27,7 @@ _KNOWN_PINNING: Final = (0, _PIN_BY_NAME)
 def patched(raw: bytes) -> bytes:
     """Return the object, of the same length, in a form that libbpf accepts.
 
-    Raises `ValueError` for anything but a complete little-endian ELF64 object of eBPF.
+    Raises `ValueError` for anything but a complete little-endian ELF64 eBPF object.
     """
     content = bytearray(raw)
     try:
@@ -54,9 +54,9 @@ def _make_global(
 
 
 def _drop_initial_values(content: bytearray, sections: list[bpfelf.Section]) -> None:
-    """Leave out what maps hold from the start: tail calls that may not be loaded.
+    """Drop the initial contents of maps: tail calls to programs that may not be loaded.
 
-    The verifier does not look at it, and libbpf cannot load an object without all of them.
+    The verifier ignores them, and libbpf cannot load an object unless all of them are loaded.
     """
     table = HEADER.unpack_from(content)[6]
     for number, section in enumerate(sections):
@@ -65,7 +65,7 @@ def _drop_initial_values(content: bytearray, sections: list[bpfelf.Section]) -> 
 
 
 def _pin_by_name(content: bytearray, section: bpfelf.Section) -> None:
-    """Replace each kind of pinning that libbpf does not know by pinning by name."""
+    """Replace each pinning mode that libbpf does not support with pinning by name."""
     types, strings = read_types(content, section.offset)
     members = dict(_pinning_members(content, types, strings))
     kinds = {at: number_of(content, types, pointer) for at, pointer in members.items()}
@@ -86,7 +86,7 @@ def _pin_by_name(content: bytearray, section: bpfelf.Section) -> None:
 def _pinning_members(
     content: bytearray, types: list[Type], strings: int
 ) -> Iterator[tuple[int, int]]:
-    """Yield offset and type of each member of a structure that is called `pinning`."""
+    """Yield the offset and type of each struct member named `pinning`."""
     word = b"pinning\0"
     for type_ in types:
         if type_.kind == STRUCT:

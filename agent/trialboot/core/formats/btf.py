@@ -9,19 +9,19 @@ from trialboot.core.dataclass import dataclass
 POINTER, ARRAY, STRUCT, VARIABLE = 2, 3, 4, 14
 
 TYPE: Final = struct.Struct("<III")
-"""Each type begins with it; so does each member of a structure: name, type, place."""
+"""The layout of a type's header, and of each struct member (name, type, offset)."""
 _HEADER: Final = struct.Struct("<HBBIIIII")
 _MAGIC: Final = 0xEB9F
 _LAST_KIND: Final = 19
-# Bytes that follow a type, by its kind: fixed, and for each of its members.
+# Bytes after a type's header, by kind: a fixed number, and a number per member.
 _TRAILING: Final = {
     1: (4, 0), 3: (12, 0), 4: (0, 12), 5: (0, 12), 6: (0, 8), 13: (0, 8), 14: (4, 0),
     15: (0, 12), 17: (4, 0), 19: (0, 12),
 }  # fmt: skip
 _SIZED: Final = frozenset({1, 4, 5, 6, 15, 16, 19})
-"""Kinds whose third number is a size; that of the others is another type."""
+"""Kinds whose third number is a size; for all other kinds it is another type."""
 _POINTER_SIZE: Final = 8
-_DEEPEST: Final = 32
+_MAX_DEPTH: Final = 32
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +60,7 @@ def read_types(content: bytes | bytearray, offset: int) -> tuple[list[Type], int
 
 
 def members_of(content: bytes | bytearray, type_: Type) -> Iterator[tuple[int, int, int]]:
-    """Yield offset, name's offset and type of each member of a structure."""
+    """Yield the offset, name offset and type of each struct member."""
     for number in range(type_.members):
         at = type_.at + TYPE.size * (number + 1)
         name, member, _ = TYPE.unpack_from(content, at)
@@ -68,7 +68,7 @@ def members_of(content: bytes | bytearray, type_: Type) -> Iterator[tuple[int, i
 
 
 def number_of(content: bytes | bytearray, types: list[Type], pointer: int) -> int | None:
-    """Return the number that a type in a map's declaration stands for; None if for none.
+    """Return the number that a type encodes in a map declaration; None if it encodes none.
 
     libbpf writes a number as a pointer to an array of that length.
     """
@@ -81,9 +81,9 @@ def number_of(content: bytes | bytearray, types: list[Type], pointer: int) -> in
 
 
 def size_of(content: bytes | bytearray, types: list[Type], number: int) -> int:
-    """Return how many bytes a value of a type has. Raises `ValueError` for one without a size."""
+    """Return the size of a type in bytes. Raises `ValueError` for a type without a size."""
     count = 1
-    for _ in range(_DEEPEST):
+    for _ in range(_MAX_DEPTH):
         type_ = types[number]
         if type_.kind in _SIZED:
             return count * type_.third

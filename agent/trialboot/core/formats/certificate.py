@@ -1,4 +1,4 @@
-"""Parses X.509 certificates in PEM text: whose they are, and until when (RFC 5280)."""
+"""Parses X.509 certificates in PEM text: subject and expiry (RFC 5280)."""
 
 import binascii
 import re
@@ -12,8 +12,8 @@ from trialboot.core.regex import regex
 _PEM: Final = regex(rb"-----BEGIN CERTIFICATE-----(.*?)-----END CERTIFICATE-----", re.DOTALL)
 _VERSION: Final = 0xA0
 """The tag of the only optional field before the subject."""
-_LONG: Final = 0x80
-"""From here on the first byte of a length counts the bytes that follow it."""
+_LONG_FORM: Final = 0x80
+"""From this value up, the first byte of a length gives the number of length bytes after it."""
 _COMMON_NAME: Final = b"\x55\x04\x03"
 _TIMES: Final = {0x17: "%y%m%d%H%M%SZ", 0x18: "%Y%m%d%H%M%SZ"}
 """UTCTime and GeneralizedTime."""
@@ -21,12 +21,12 @@ _TIMES: Final = {0x17: "%y%m%d%H%M%SZ", 0x18: "%Y%m%d%H%M%SZ"}
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Certificate:
-    """What is asked of a certificate."""
+    """The fields of a certificate that trialboot uses."""
 
     common_name: str
-    """Of the subject; empty if it has none."""
+    """The subject's common name; empty if it has none."""
     until: float
-    """Unix time at which it ends."""
+    """The expiry, in Unix time."""
 
 
 def parse_certificate(text: bytes) -> Certificate:
@@ -60,8 +60,8 @@ def _parts(data: bytes) -> Iterator[tuple[int, bytes]]:
     at = 0
     while at < len(data):
         tag, length, at = data[at], data[at + 1], at + 2
-        if length >= _LONG:
-            more = length - _LONG
+        if length >= _LONG_FORM:
+            more = length - _LONG_FORM
             length, at = int.from_bytes(data[at : at + more], "big"), at + more
         if at + length > len(data):
             raise ValueError("a value is cut short")

@@ -1,4 +1,4 @@
-"""Parses parts of ELF files (elf(5)): what describes a kernel module, and what a program needs."""
+"""Parses parts of ELF files (elf(5)): kernel module metadata, and a program's libraries."""
 
 import struct
 from collections.abc import Callable, Collection, Mapping
@@ -7,7 +7,7 @@ from typing import Final, TypeAlias
 from trialboot.core.facts import Unknown
 
 Piece: TypeAlias = Callable[[int, int], bytes]
-"""Returns so many bytes at an offset of a file: `piece(length, offset)`, as pread(2) does."""
+"""Reads bytes from a file: `piece(length, offset)`, like pread(2)."""
 
 SIGNATURE: Final = b"~Module signature appended~\n"
 """The last bytes of a signed module (Documentation/admin-guide/module-signing.rst)."""
@@ -24,7 +24,7 @@ _SECTION_LIMIT: Final = 1 << 22  # bytes: the largest table there can be, 65535 
 
 
 def read_table(piece: Piece, size: int) -> tuple[tuple[int, int], list[tuple[int, ...]], int]:
-    """Return kind and machine of an ELF64 file, its table of sections, and the row of their names.
+    """Return an ELF64 file's type and machine, its section table, and the name section's index.
 
     Raises `ValueError` for big-endian, 32-bit and damaged files.
     """
@@ -41,9 +41,9 @@ def read_table(piece: Piece, size: int) -> tuple[tuple[int, int], list[tuple[int
 
 
 def read_sections(piece: Piece, size: int, wanted: Collection[str]) -> dict[str, bytes] | Unknown:
-    """Return those of the wanted sections that an ELF64 file of `size` bytes has.
+    """Return the wanted sections that exist in an ELF64 file of `size` bytes.
 
-    Only these, the header, the table of sections and their names are read.
+    Only these, the header, the section table and the section names are read.
     """
     sections: dict[str, bytes] = {}
     ends = [(name, f"{name}\0".encode()) for name in wanted]
@@ -52,7 +52,7 @@ def read_sections(piece: Piece, size: int, wanted: Collection[str]) -> dict[str,
         _, _, _, _, offset, length, *_ = rows[names_row]
         names = _range(piece, size, offset, length, "the names of its sections are")
         for name_at, kind, _, _, offset, length, *_ in rows:
-            # Only compared: thousands of rows may name the same millions of bytes.
+            # Names are compared in place: thousands of rows may share one huge string.
             name = next((name for name, end in ends if names.startswith(end, name_at)), "")
             if name and name not in sections and kind != NO_BITS:
                 sections[name] = _range(piece, size, offset, length, f"{name} is")
@@ -64,7 +64,7 @@ def read_sections(piece: Piece, size: int, wanted: Collection[str]) -> dict[str,
 def parse_modinfo(section: bytes) -> dict[str, tuple[str, ...]]:
     """Return the values of each key of `.modinfo` (`key=value`, each ended by NUL), in order.
 
-    A word without `=` has no meaning and is left out.
+    An entry without `=` is ignored.
     """
     values: dict[str, list[str]] = {}
     for word in section.split(b"\0"):
@@ -77,7 +77,7 @@ def parse_modinfo(section: bytes) -> dict[str, tuple[str, ...]]:
 def parse_parameters(modinfo: Mapping[str, tuple[str, ...]]) -> tuple[str, ...]:
     """Return the names of a module's parameters, sorted.
 
-    They stand in `NAME:text` and `NAME:type` (linux/moduleparam.h).
+    They appear as `NAME:text` and `NAME:type` (linux/moduleparam.h).
     """
     texts = modinfo.get("parm", ())  # codespell:ignore parm
     words = (*texts, *modinfo.get("parmtype", ()))
@@ -112,7 +112,7 @@ def parse_needed(dynamic: bytes, strings: bytes) -> tuple[str, ...]:
 
 
 def _range(piece: Piece, size: int, offset: int, length: int, what: str) -> bytes:
-    """Return a range of the file. Raises `ValueError` if it is not whole; reads nothing beyond."""
+    """Return a range of the file, never reading past its end. Raises `ValueError` if truncated."""
     if length <= _SECTION_LIMIT and offset + length <= size:
         content = piece(length, offset)
         if len(content) == length:

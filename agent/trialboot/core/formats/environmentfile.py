@@ -20,7 +20,7 @@ _ESCAPED_IN_QUOTES: Final = regex(r'\\(["\\$`])')
 
 
 def parse_environment_file(text: str) -> dict[str, str]:
-    """Return the variables of such a file; what is no setting is ignored, as systemd does."""
+    """Return the variables of a file. Like systemd, ignore lines that are not assignments."""
     found: dict[str, str] = {}
     text = _JOINED.sub(r"\1", text)
     at = 0
@@ -36,7 +36,7 @@ def parse_environment_file(text: str) -> dict[str, str]:
 
 
 def _value(text: str, at: int) -> tuple[str, int]:
-    """Return the value that begins here, quoted pieces and then plain text, and its end."""
+    """Return the value at offset `at` (quoted pieces, then plain text) and where it ends."""
     value = ""
     while quoted := _QUOTED.match(text, at):
         at = quoted.end()

@@ -1,7 +1,7 @@
-"""Parses TOML that people write and save, and tells the line of each mistake.
+"""Parses hand-written TOML, and reports the line of each mistake.
 
-A byte-order mark and any line ends are accepted. What cannot be parsed is left out, and the rest
-is parsed all the same, so that one look finds all mistakes.
+A byte-order mark and any line endings are accepted. A statement that cannot be parsed is skipped
+and the rest is still parsed, so that one run finds all mistakes.
 """
 
 import re
@@ -24,12 +24,12 @@ else:  # pragma: no cover  the tests of Python 3.10 do not measure
 Key: TypeAlias = tuple[str, ...]
 """A key with the sections that it is in: `("verify", "units")`."""
 
-_MARK: Final = b"\xef\xbb\xbf"
+_BOM: Final = b"\xef\xbb\xbf"
 _UTF_16: Final = (b"\xff\xfe", b"\xfe\xff")
-_MOST_MISTAKES: Final = 20
-"""After each mistake in the syntax the whole file is parsed again, so the search ends here."""
-_MOST_BYTES: Final = 128 * 1024
-"""Nobody writes more by hand. Each mistake is found by parsing the text again and again."""
+_MAX_MISTAKES: Final = 20
+"""The search stops at this many, because each syntax error costs another parse of the file."""
+_MAX_BYTES: Final = 128 * 1024
+"""The maximum file size: no hand-written file is larger, and each mistake takes several parses."""
 _TOKEN: Final = regex(
     r'"""(?:[^\\]|\\.)*?"{3,5}'
     r"|'''.*?'{3,5}"
@@ -40,9 +40,9 @@ _TOKEN: Final = regex(
     re.DOTALL,
 )
 _PLACE: Final = regex(r" \(at (?:line (\d+), column \d+|end of document)\)$")
-"""Where `tomllib` has found a mistake, at the end of its message."""
-_FOREIGN_BYTE: Final = regex("[\udc80-\udcff]")
-"""What `decode` makes of a byte that is no UTF-8."""
+"""The position of a mistake, at the end of a `tomllib` error message."""
+_INVALID_BYTE: Final = regex("[\udc80-\udcff]")
+"""The surrogate that `decode` produces for a byte that is not valid UTF-8."""
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -53,7 +53,7 @@ class Mistake:
     why: str
 
     def in_file(self, path: str) -> str:
-        """Return the mistake as compilers print theirs, for people and editors."""
+        """Return the mistake in the format that compilers use, for people and editors."""
         return f"{path}:{self.line}: {self.why}"
 
 
@@ -71,25 +71,25 @@ class _Statement:
 
 @dataclass(frozen=True)
 class Document:
-    """A parsed file, without the lines that are no TOML."""
+    """A parsed file, without the lines that are not valid TOML."""
 
     table: Mapping[str, Any] = field(default_factory=dict)
     mistakes: tuple[Mistake, ...] = ()
     text: str = ""
 
     def line_of(self, key: Key, item: str | None = None) -> int:
-        """Return the line of a key, or of a text in its list."""
+        """Return the line of a key, or of a string in its list."""
         statement = self._statements[key]
         if item is None:
             return statement.line
         rows = statement.text.split("\n")
-        forms = (f'"{item}"', f"'{item}'", item)  # one with escapes or blanks is none of the first
+        forms = (f'"{item}"', f"'{item}'", item)  # escapes or blanks defeat the quoted forms
         lines = (n for form in forms for n, row in enumerate(rows) if form in row)
         return statement.line + next(lines, 0)
 
     @cached_property
     def _statements(self) -> Mapping[Key, _Statement]:
-        """Where each key and section stands first; only read to tell a mistake."""
+        """The first statement of each key and section; only used to report a mistake."""
         found: dict[Key, _Statement] = {}
         section: Key = ()
         for statement in _split(self.text):
@@ -107,17 +107,17 @@ class Document:
 def decode(raw: bytes) -> str:
     """Decode a file for `tomllib`: without byte-order mark, and with line feeds as line ends.
 
-    A byte that is no UTF-8 becomes a surrogate, which `encode` changes back.
+    A byte that is not valid UTF-8 becomes a surrogate, which `encode` changes back.
     """
-    text = raw.removeprefix(_MARK).decode("utf-8", "surrogateescape")
+    text = raw.removeprefix(_BOM).decode("utf-8", "surrogateescape")
     return text.replace("\r\n", "\n").replace("\r", "\n")
 
 
 def encode(text: str, before: bytes) -> bytes:
-    """Encode a text with the byte-order mark and the line ends that its file has had before."""
+    """Encode a text with the byte-order mark and line endings of the file's old content."""
     if before.count(b"\r\n") * 2 > before.count(b"\n"):
         text = text.replace("\n", "\r\n")
-    mark = _MARK if before.startswith(_MARK) else b""
+    mark = _BOM if before.startswith(_BOM) else b""
     return mark + text.encode("utf-8", "surrogateescape")
 
 
@@ -130,26 +130,26 @@ def refuse(path: str, mistakes: Sequence[Mistake]) -> None:
 
 
 def parse_document(raw: bytes) -> Document:
-    """Parse a file. It is only sound if it has no mistakes."""
+    """Parse a file. The result is valid only if it has no mistakes."""
     if raw.startswith(_UTF_16) or b"\0" in raw:
         why = "this file is in UTF-16, or damaged: save it as UTF-8"
         return Document(mistakes=(Mistake(1, why),))
-    if len(raw) > _MOST_BYTES:
-        why = f"this file has more than {_MOST_BYTES >> 10} KiB: it is no configuration"
+    if len(raw) > _MAX_BYTES:
+        why = f"this file has more than {_MAX_BYTES >> 10} KiB: it is no configuration"
         return Document(mistakes=(Mistake(1, why),))
     text = decode(raw)
     mistakes: list[Mistake] = []
-    while len(mistakes) < _MOST_MISTAKES:
+    while len(mistakes) < _MAX_MISTAKES:
         table = _load(text)
         if not isinstance(table, str):
-            return Document(table, (*mistakes, *_foreign_lines(text)), text)
+            return Document(table, (*mistakes, *_encoding_mistakes(text)), text)
         mistake, text = _leave_out(text, table)
         mistakes.append(mistake)
     return Document(mistakes=tuple(mistakes))
 
 
 def _load(text: str) -> dict[str, Any] | str:
-    """Return the table of a text, or why it is no TOML."""
+    """Return the table of a text, or why it is not valid TOML."""
     try:
         table: dict[str, Any] = tomllib.loads(text)
     except (ValueError, RecursionError) as error:  # also a number with thousands of digits
@@ -166,8 +166,8 @@ def _leave_out(text: str, error: str) -> tuple[Mistake, str]:
     wrong = statements[at]
     alone = _load(wrong.text)
     what, line, instead = _PLACE.sub("", error), wrong.line, ""
-    if _has_foreign_byte(wrong.text):
-        what = _foreign(what)
+    if _has_invalid_byte(wrong.text):
+        what = _not_utf8(what)
     elif "\n" in wrong.text:
         place = _PLACE.search(error)
         line = int(place[1]) if place and place[1] else line
@@ -179,7 +179,7 @@ def _leave_out(text: str, error: str) -> tuple[Mistake, str]:
     else:
         what += ": this is in the file twice; keep one of them"
     end = at + 1
-    if wrong.is_header and not instead:  # what is in this section is in no other one
+    if wrong.is_header and not instead:  # its keys must not land in another section
         while end < len(statements) and not statements[end].is_header:
             end += 1
     gap = "\n".join(statement.text for statement in statements[at:end]).count("\n")
@@ -188,7 +188,7 @@ def _leave_out(text: str, error: str) -> tuple[Mistake, str]:
 
 
 def _first_wrong(statements: Sequence[_Statement]) -> int:
-    """Return the index of the first statement with which the text is no TOML any more."""
+    """Return the index of the first statement that makes the text invalid TOML."""
 
     def is_wrong_until(last: int) -> bool:
         return _is_wrong("\n".join(each.text for each in statements[: last + 1]))
@@ -200,21 +200,21 @@ def _is_wrong(text: str) -> bool:
     return isinstance(_load(text), str)
 
 
-def _foreign_lines(text: str) -> Iterator[Mistake]:
-    if _FOREIGN_BYTE.search(text):
+def _encoding_mistakes(text: str) -> Iterator[Mistake]:
+    if _INVALID_BYTE.search(text):
         for statement in _split(text):
-            if _has_foreign_byte(statement.text):
-                yield Mistake(statement.line, _foreign("a value is misread"))
+            if _has_invalid_byte(statement.text):
+                yield Mistake(statement.line, _not_utf8("a value is misread"))
 
 
-def _foreign(what: str) -> str:
+def _not_utf8(what: str) -> str:
     return f"{what}: this is not in UTF-8; save the file as UTF-8"
 
 
-def _has_foreign_byte(text: str) -> bool:
-    """Return whether a byte that is no UTF-8 is in it; one in a comment does no harm."""
+def _has_invalid_byte(text: str) -> bool:
+    """Return whether a text has a byte that is not valid UTF-8, outside of comments."""
     without_comments = _TOKEN.sub(lambda it: "" if it[0].startswith("#") else it[0], text)
-    return _FOREIGN_BYTE.search(without_comments) is not None
+    return _INVALID_BYTE.search(without_comments) is not None
 
 
 def _split(text: str) -> Iterator[_Statement]:
@@ -234,7 +234,7 @@ def _split(text: str) -> Iterator[_Statement]:
 
 
 def _keys(table: Mapping[str, Any]) -> Iterator[Key]:
-    """Yield each key of a table and of those in it, the innermost last."""
+    """Yield each key of a table and its nested tables, the innermost last."""
     for name, value in table.items():
         yield (name,)
         if isinstance(value, Mapping):

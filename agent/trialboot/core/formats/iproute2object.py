@@ -1,10 +1,10 @@
-"""Parses compiled eBPF objects in the form of iproute2, which Cilium compiles up to 1.17.
+"""Parses compiled eBPF objects in iproute2's format, which Cilium uses up to 1.17.
 
-Their tail calls are in sections `MAP/INDEX`, such as `2/7`, and their maps in a section `maps`, in
-place of or beside those that libbpf knows (`struct bpf_elf_map`, include/bpf_elf.h of iproute2).
-Cilium's loader puts constants into the instructions that refer to them (cilium/cilium:
-pkg/bpf/collection.go, 1.10 to 1.16); from 1.17 on they are read from memory.
-Objects for libbpf are parsed, too, unless they need the types of the kernel.
+Their tail calls are in sections `MAP/INDEX`, such as `2/7`, and their maps in a section `maps`,
+instead of or in addition to the maps that libbpf knows (`struct bpf_elf_map`, include/bpf_elf.h of
+iproute2). Cilium's loader puts constants into the instructions that refer to them (cilium/cilium:
+pkg/bpf/collection.go, 1.10 to 1.16); from 1.17 on they are read from memory. Objects for libbpf
+are parsed, too, unless they need the kernel's types.
 """
 
 import re
@@ -20,8 +20,8 @@ from trialboot.core.regex import regex
 ARRAY: Final = 2  # BPF_MAP_TYPE_ARRAY
 READ_ONLY: Final = 1 << 7  # BPF_F_RDONLY_PROG
 
-_OLD_MAPS, _MAPS, _MORE_TYPES = "maps", ".maps", ".BTF.ext"
-_TYPES_HEADER: Final = struct.Struct("<HBBIIIIIII")  # struct btf_ext_header
+_OLD_MAPS, _MAPS, _BTF_EXT = "maps", ".maps", ".BTF.ext"
+_BTF_EXT_HEADER: Final = struct.Struct("<HBBIIIIIII")  # struct btf_ext_header
 _TAIL_CALL: Final = regex(r"\d+/(0x[0-9a-f]+|\d+)", re.ASCII)
 _CONSTANTS: Final = (".data", ".bss", ".rodata.config")
 """Sections whose values Cilium's loader may put into the instructions."""
@@ -29,28 +29,28 @@ _VALUES: Final = (".data", ".bss", ".rodata")
 _INSTRUCTION: Final = struct.Struct("<BBhi")
 _LOAD_ADDRESS, _CALL = 0x18, 0x85
 _LOAD, _STORES = 1, (2, 3)  # BPF_LDX; BPF_ST and BPF_STX
-_OF_THE_OBJECT: Final = 1  # BPF_PSEUDO_CALL
-_DESCRIPTOR: Final = 4  # bytes of a value that is a map or a program
-_WORDS: Final = 9  # of struct bpf_elf_map
+_PSEUDO_CALL: Final = 1  # BPF_PSEUDO_CALL
+_DESCRIPTOR: Final = 4  # size in bytes of a value that is a map or a program
+_MAP_FIELDS: Final = 9  # 32-bit fields in struct bpf_elf_map
 _LARGEST_CONSTANT: Final = 8
-_LARGEST_SECTION: Final = 1 << 22  # of values: the kernel's own limit for a value
+_LARGEST_SECTION: Final = 1 << 22  # for data sections: the kernel's own limit for a map value
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Map:
-    """One map, as the kernel is to make it."""
+    """One map for the kernel to create."""
 
     kind: int
     key: int
-    """Bytes of a key."""
+    """The size of a key, in bytes."""
     value: int
-    """Bytes of a value."""
+    """The size of a value, in bytes."""
     entries: int
     flags: int = 0
     inner: "Map | None" = None
-    """What the maps are like that are its values."""
+    """For a map of maps: the template of the inner maps."""
     content: bytes = b""
-    """Its first value, if it has one from the start."""
+    """The initial content of its first value, if any."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,7 +62,7 @@ class Reference:
     map: int
     """The number of the map in its object."""
     offset: int | None = None
-    """Where in the map's value it points; None if it is the map itself."""
+    """The offset in the map's value; None if it refers to the map itself."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -77,7 +77,7 @@ class Code:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Object:
-    """All that has to be loaded."""
+    """The maps and programs to load."""
 
     maps: tuple[Map, ...]
     programs: tuple[Code, ...]
@@ -85,13 +85,13 @@ class Object:
 
 
 def is_of_iproute2(raw: bytes) -> bool:
-    """Return whether an object is in this form. Raises `ValueError` if it is no object."""
+    """Return whether an object is in iproute2's format. Raises `ValueError` if it is invalid."""
     names = {section.name for section in bpfelf.read_sections(raw)}
     return _OLD_MAPS in names or any(map(_TAIL_CALL.fullmatch, names))
 
 
 def parse_object(raw: bytes) -> Object:
-    """Return what an object holds. Raises `ValueError` for a damaged one."""
+    """Return the maps and programs of an object. Raises `ValueError` for a damaged one."""
     try:
         return _Parser(raw).parse()
     except (struct.error, IndexError, KeyError, OverflowError, RecursionError) as error:
@@ -122,9 +122,9 @@ class _Parser:
 
     def parse(self) -> Object:
         for number, section in enumerate(self._sections):
-            if section.name == _MORE_TYPES:
-                # Instructions may have to be fitted to the structures of a kernel.
-                *_, size = _TYPES_HEADER.unpack_from(self._content, section.offset)
+            if section.name == _BTF_EXT:
+                # Instructions may have to be adapted to the kernel's structs.
+                *_, size = _BTF_EXT_HEADER.unpack_from(self._content, section.offset)
                 if size:
                     raise ValueError("it needs the types of the kernel")
             elif section.name == _OLD_MAPS:
@@ -164,22 +164,22 @@ class _Parser:
         return self._places[place]
 
     def _read_old_maps(self, number: int, section: bpfelf.Section) -> None:
-        """Read the maps of `maps`: as many numbers each as the section has room for."""
+        """Read the maps of `maps`; the section's size determines how many fields each has."""
         places = [
             one.value for one in self._symbols if (one.section, one.kind) == (number, bpfelf.DATA)
         ]
-        width = min(section.size // max(len(places), 1) // 4, _WORDS)
+        width = min(section.size // max(len(places), 1) // 4, _MAP_FIELDS)
         templates: dict[int, Map] = {}
         found = []
         for place in places:
             row = struct.unpack_from(f"<{width}I", self._content, section.offset + place)
-            whole = (*row, *[0] * (_WORDS - width))
+            whole = (*row, *[0] * (_MAP_FIELDS - width))
             kind, key, value, entries, flags, own, _, inner, _ = whole
             templates[own] = Map(kind=kind, key=key, value=value, entries=entries, flags=flags)
             found.append((place, templates[own], inner))
         for place, made, inner in found:
-            like = templates.get(inner) if inner else None
-            self._add((number, place), replace(made, inner=like))
+            template = templates.get(inner) if inner else None
+            self._add((number, place), replace(made, inner=template))
 
     def _read_maps(self, number: int) -> None:
         """Read the maps of `.maps`, which are described by their types alone."""
@@ -215,7 +215,7 @@ class _Parser:
         if "values" in members:
             element, _ = btf.element_of(self._content, types[members["values"]])
             pointer = types[element]
-            if types[pointer.third].kind == btf.STRUCT:  # else they are programs
+            if types[pointer.third].kind == btf.STRUCT:  # otherwise they are programs
                 inner = self._described_map(types, strings, pointer.third)
         return Map(
             kind=stated("type"), key=size("key"), value=size("value") or _DESCRIPTOR,
@@ -227,7 +227,7 @@ class _Parser:
     def _find_memory(self) -> set[int]:
         """Return the sections that programs read or write: the others are only constants.
 
-        The address of a constant stands for its value, so nothing is ever loaded from there.
+        A constant is encoded as an address, so nothing is ever loaded from that address.
         """
         used = set()
         for code, symbols in self._symbol_at.items():
@@ -243,7 +243,7 @@ class _Parser:
         return used
 
     def _assemble(self, entry: bpfelf.Symbol) -> Code:
-        """Put a program and all functions that it calls behind one another."""
+        """Concatenate a program and all functions that it calls."""
         code = bytearray()
         references: list[Reference] = []
         placed: dict[tuple[int, int], int] = {}
@@ -261,15 +261,15 @@ class _Parser:
             for at in range(begin, len(code), _INSTRUCTION.size):
                 place = function.value + at - begin
                 operation, registers, _, number = _INSTRUCTION.unpack_from(code, at)
-                if operation == _CALL and registers >> 4 == _OF_THE_OBJECT:
+                if operation == _CALL and registers >> 4 == _PSEUDO_CALL:
                     called = self._called((where[0], place), number)
                     calls.append((at, called))
                     waiting.append(called)
                 elif operation == _LOAD_ADDRESS and place in symbols:
                     references += self._resolve(code, at, symbols[place])
         for at, where in calls:
-            away = (placed[where] - at) // _INSTRUCTION.size - 1
-            struct.pack_into("<i", code, at + 4, away)
+            distance = (placed[where] - at) // _INSTRUCTION.size - 1
+            struct.pack_into("<i", code, at + 4, distance)
         return Code(
             name=self._name(entry),
             section=self._sections[entry.section].name,
@@ -280,7 +280,7 @@ class _Parser:
     def _called(self, place: tuple[int, int], number: int) -> tuple[int, int]:
         """Return section and offset of the function that an instruction calls.
 
-        `number` counts instructions, from what the instruction refers to or else from itself.
+        `number` counts instructions from the call's symbol or, without one, from the call itself.
         """
         section, offset = place
         symbol = self._symbol_at.get(section, {}).get(offset)
@@ -313,7 +313,7 @@ class _Parser:
         return [Reference(at=at, map=self._places[where], offset=place)]
 
     def _constant(self, section: int, place: int) -> int:
-        """Return the value of the variable there."""
+        """Return the value of the variable at this offset of a section."""
         sizes = (
             one.size
             for one in self._symbols

@@ -1,7 +1,8 @@
 """Finds the version banner in a kernel image, in each form in which distributions ship one.
 
-x86 says where its banner lies. The plain `Image` of other architectures has it somewhere, and may
-be packed: by gzip as a whole, or in a program for UEFI that unpacks it (EFI zboot).
+An x86 image contains the offset of its banner. The plain `Image` of other architectures has to be
+searched, and may be packed: with gzip as a whole, or inside a self-extracting UEFI program (EFI
+zboot).
 """
 
 from typing import Final, NamedTuple
@@ -10,11 +11,11 @@ from trialboot.core.facts import Unknown
 from trialboot.core.regex import regex
 
 HEAD: Final = 0x20000
-"""Bytes of a kernel image within which x86's banner lies: a 16-bit offset plus 0x200."""
+"""The x86 banner is within this many bytes of the start: a 16-bit offset plus 0x200."""
 
 _BANNER_POINTER: Final = 0x20E
 _LONGEST_BANNER: Final = 512
-"""Bytes: release, build, and the builder's name and host have about 64 at most each."""
+"""In bytes. Release, build, and the builder's name and host are each about 64 at most."""
 _BANNER: Final = regex(r"[^\s/\0]{1,64}(\s|$)")
 _IN_IMAGE: Final = regex(rb"Linux version ([^\s/\0]{1,64} [^\n\0]{1,400}? #[0-9][^\n\0]{0,99})")
 """The text of /proc/version. Newer kernels have it twice, the first time without their build."""
@@ -61,10 +62,10 @@ def banner_in(image: bytes | memoryview) -> str | Unknown:
 
 
 def parse_x86_banner(head: bytes) -> str | Unknown:
-    """Return the version banner of a kernel image of x86: `RELEASE (builder) #1 SMP ...`.
+    """Return the version banner of an x86 kernel image: `RELEASE (builder) #1 SMP ...`.
 
     x86 boot protocol (Documentation/arch/x86/boot.rst): `HdrS` at 0x202, and at 0x20e the offset,
-    less 0x200, of the NUL-terminated banner.
+    minus 0x200, of the NUL-terminated banner.
     """
     if head[0x202:0x206] != b"HdrS":
         return Unknown("it is no kernel image of a form that is known")

@@ -11,7 +11,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.regex import regex
 
 HEADER: Final = 110
-"""Bytes before a member's name."""
+"""The size of the header before a member's name, in bytes."""
 NAME_LIMIT: Final = 4096
 """PATH_MAX: the kernel accepts no longer names (init/initramfs.c)."""
 
@@ -27,11 +27,11 @@ _FOREIGN_TOPS: Final = ("usr", "var")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Member:
-    """Place of one member of an archive, in bytes from the start of the initrd."""
+    """The position of one archive member, in bytes from the start of the initrd."""
 
     name_at: int
     name_size: int
-    """With its NUL."""
+    """Including the NUL."""
     content_at: int
     size: int
 
@@ -42,7 +42,7 @@ class Member:
 
 
 def member_at(header: bytes, at: int) -> Member | Unknown | None:
-    """Parse the header that lies at offset `at`; None if it is not the header of a member."""
+    """Parse the header found at offset `at`; None if it is not the header of a member."""
     if header[:6] not in _MAGICS:
         return None
     if not _FIELDS.fullmatch(header, 6):
@@ -61,7 +61,7 @@ def name_of(raw: bytes) -> str:
 
 
 def archive(files: Mapping[str, tuple[int, bytes]]) -> bytes:
-    """Pack files (path -> permissions, content) with their folders; equal input, equal bytes.
+    """Pack files (path -> permissions, content) with their folders, reproducibly.
 
     Folders below usr/ and var/ are not packed: they belong to the initrd before this one. In
     dracut's initrds some of them are links, and the kernel would replace a link by the folder
@@ -80,7 +80,7 @@ def archive(files: Mapping[str, tuple[int, bytes]]) -> bytes:
 def pack(
     inode: int, path: str, mode: int, content: bytes, device: tuple[int, int] = (0, 0)
 ) -> bytes:
-    """Return one member; `mode` has its type, and `device` the numbers of a device node."""
+    """Return one member; `mode` includes the file type, and `device` is major and minor."""
     name = path.encode("utf-8", "surrogateescape") + b"\0"
     links = 2 if mode == _FOLDER else 1
     fields = (inode, mode, 0, 0, links, 0, len(content), 0, 0, *device, len(name), 0)

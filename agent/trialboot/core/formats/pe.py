@@ -11,52 +11,52 @@ from typing import Final, NamedTuple
 from trialboot.core.dataclass import dataclass
 
 HEAD: Final = 64 << 10
-"""Bytes from the start of a file that hold all headers; those of GRUB and shim take one KiB."""
+"""All headers are within this many bytes of the start; GRUB's and shim's use one KiB."""
 
 _POINTER: Final = 0x3C
 _COFF: Final = struct.Struct("<HHIIIHH")
 _SECTION: Final = struct.Struct("<8sIIIIIIHHI")
 _DIRECTORY: Final = struct.Struct("<II")
 _SYMBOL: Final = 18
-"""Bytes of a symbol; the texts with long names lie behind the symbols."""
+"""The size of a symbol, in bytes. The string table with long names follows the symbols."""
 _COUNTS: Final[Mapping[bytes, int]] = {b"\x0b\x01": 92, b"\x0b\x02": 108}
-"""Magic of PE32 and PE32+ -> offset of the number of directories, which lie behind it."""
+"""Magic of PE32 and PE32+ -> offset of the number of directories, which follow it."""
 _SIGNATURES: Final = 4
-"""The directory of the certificate table: where it lies in the file, and its size."""
+"""The index of the directory that has the file offset and size of the certificate table."""
 
 
 @dataclass(frozen=True, slots=True)
 class Part:
-    """The place of a section in its file, in bytes."""
+    """The position of a section in its file, in bytes."""
 
     offset: int
     size: int
 
 
 class Row(NamedTuple):
-    """A row of the table of sections."""
+    """An entry of the section table."""
 
     name: str
-    """One with more than eight letters is called `/NUMBER`: see `long_names`."""
+    """A name of more than eight characters appears as `/NUMBER`: see `long_names`."""
     memory: int
-    """Its size in memory; that in the file may be larger."""
+    """Its size in memory; its size in the file may be larger."""
     offset: int
     size: int
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PeHeaders:
-    """What the headers tell of a file."""
+    """The headers of a PE file."""
 
     machine: int
     """The architecture: see `core.architecture`."""
     count: int
-    """How many sections there should be; the table may be cut short."""
+    """How many sections there should be; the table may be truncated."""
     rows: tuple[Row, ...]
     texts: int
-    """Where the texts with long names begin; 0 if the file has none."""
+    """The offset of the string table with long names; 0 if the file has none."""
     signatures: Part
-    """The certificate table; it has no size if nobody signed the file."""
+    """The certificate table; its size is 0 if the file is unsigned."""
 
     @property
     def sections(self) -> Mapping[str, Part]:
@@ -67,7 +67,7 @@ class PeHeaders:
 
     @property
     def end(self) -> int:
-        """Where the last section ends. Only who verifies needs the signatures behind that."""
+        """Where the last section ends. Only verification needs the signatures that follow."""
         return max((row.offset + row.size for row in self.rows), default=0)
 
     @property
@@ -77,7 +77,7 @@ class PeHeaders:
 
 
 def parse_headers(head: bytes) -> PeHeaders | None:
-    """Parse the first `HEAD` bytes of a file; None if it is no PE file."""
+    """Parse the first `HEAD` bytes of a file; None if it is not a PE file."""
     start = int.from_bytes(head[_POINTER : _POINTER + 4], "little")
     at = start + 4 + _COFF.size
     if head[:2] != b"MZ" or head[start : start + 4] != b"PE\0\0" or len(head) < at:
@@ -98,7 +98,7 @@ def parse_headers(head: bytes) -> PeHeaders | None:
 
 
 def long_names(sections: Mapping[str, Part], texts: bytes) -> Mapping[str, Part]:
-    """Return sections by their whole names; `texts` begins where the headers say."""
+    """Return sections by their full names; `texts` is the string table."""
 
     def name_of(name: str) -> str:
         if not re.fullmatch(r"/[0-9]{1,7}", name):
@@ -109,7 +109,7 @@ def long_names(sections: Mapping[str, Part], texts: bytes) -> Mapping[str, Part]
 
 
 def _signatures(optional: bytes) -> Part:
-    """Return the certificate table; one of no size if there is none."""
+    """Return the certificate table; its size is 0 if there is none."""
     counted = _COUNTS.get(optional[:2], len(optional))
     first = counted + 4
     at = first + _SIGNATURES * _DIRECTORY.size

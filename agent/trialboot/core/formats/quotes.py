@@ -1,4 +1,4 @@
-"""Takes the quotes off a value, as boot entries and os-release(5) have them."""
+"""Strips the quotes from a value in a boot entry or in os-release(5)."""
 
 
 def unquoted(value: str) -> str:

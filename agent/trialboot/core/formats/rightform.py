@@ -1,4 +1,4 @@
-"""Guesses what people meant by a line, a word or a value that is wrong, to propose it to them."""
+"""Guesses what a user meant by a wrong line, word or value, to suggest a correction."""
 
 import json
 import re
@@ -12,10 +12,10 @@ from trialboot.core.regex import regex
 _QUOTES: Final = str.maketrans(dict.fromkeys("“”„‟«»″", '"') | dict.fromkeys("‘’‚‛′", "'"))
 _HEADER: Final = regex(r"\s*\[+\s*([\w.-]+)\W*", re.ASCII)
 _SETTING: Final = regex(r"\s*([\w.-]+)\s*[:=]+\s*(.*?)[\s;,]*(?:\s#.*)?", re.ASCII | re.DOTALL)
-_MOST_LETTERS: Final = 200
-"""A longer line is no slip of the hand, and no help in a message."""
-_MOST_BITS: Final = 64
-_TRUTHS: Final = {
+_MAX_LINE_LENGTH: Final = 200
+"""A longer line is not a typo, and would not help in a message."""
+_MAX_BITS: Final = 64
+_BOOLEANS: Final = {
     **dict.fromkeys(("true", "yes", "on", "1"), True),
     **dict.fromkeys(("false", "no", "off", "0"), False),
 }
@@ -38,13 +38,13 @@ def as_toml(value: Any) -> str:
 
 def _text(value: Any) -> str:
     # Python refuses to write a number of thousands of digits, but not if it is hexadecimal.
-    is_huge = isinstance(value, int) and value.bit_length() > _MOST_BITS
+    is_huge = isinstance(value, int) and value.bit_length() > _MAX_BITS
     return hex(value) if is_huge else str(value)
 
 
 def rows_meant(row: str) -> Iterator[str]:
-    """Yield what a line such as `mode: armed` may mean, the likeliest first; not all is TOML."""
-    if len(row) > _MOST_LETTERS:
+    """Yield what a line such as `mode: armed` may mean, likeliest first; not all are valid."""
+    if len(row) > _MAX_LINE_LENGTH:
         return
     row = unicodedata.normalize("NFKC", row).translate(_QUOTES)
     if header := _HEADER.fullmatch(row):
@@ -73,7 +73,7 @@ def nearest(word: str, known: Iterable[str]) -> str | None:
 
 
 def nearest_value(value: Any, known: Iterable[str]) -> str | None:
-    """Return the same for a value. Its first letter must be right: «unarmed» is not «armed»."""
+    """Like `nearest`, but the first letter must match: «unarmed» is not «armed»."""
     word = _text(value)
     return nearest(word, [each for each in known if _plain(word)[:1] == each[:1]])
 
@@ -83,12 +83,12 @@ def _plain(word: str) -> str:
 
 
 def truth(value: Any) -> bool | None:
-    """Return the truth value that was meant, as by `"yes"` or `1`; None if that is not clear."""
-    return _TRUTHS.get(_text(value).strip().lower())
+    """Return the boolean meant by a value such as `"yes"` or `1`; None if unclear."""
+    return _BOOLEANS.get(_text(value).strip().lower())
 
 
 def seconds(value: Any) -> float | None:
-    """Return the seconds that were meant, as by `"30"` or `"5min"`; None if that is not clear."""
+    """Return the seconds meant by a value such as `"30"` or `"5min"`; None if unclear."""
     time = _TIME.fullmatch(value.strip().lower()) if isinstance(value, str) else None
     factor = _UNITS.get(time[2]) if time else None
     if not time or not factor:
@@ -98,11 +98,11 @@ def seconds(value: Any) -> float | None:
 
 
 def text(value: Any) -> str | None:
-    """Return the text that was meant by a number without quotes; None if it is something else."""
+    """Return the string meant by an unquoted number; None for any other value."""
     is_number = isinstance(value, int | float) and not isinstance(value, bool)
     return _text(value) if is_number else None
 
 
 def names(value: Any) -> list[str] | None:
-    """Return the list that was meant by one text, such as `"a, b"`; None if it is no text."""
+    """Return the list meant by a string such as `"a, b"`; None for any other value."""
     return [name.strip() for name in value.split(",")] if isinstance(value, str) else None

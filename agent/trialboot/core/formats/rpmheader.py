@@ -18,10 +18,10 @@ _NAME, _VERSION, _RELEASE, _EPOCH, _ARCHITECTURE = 1000, 1001, 1002, 1003, 1022
 _WANTED: Final = frozenset({_NAME, _VERSION, _RELEASE, _EPOCH, _ARCHITECTURE})
 _INT32, _STRING = 4, 6
 
-_MOST_ENTRIES: Final = 65_535
+_MAX_ENTRIES: Final = 65_535
 """rpm's own limit (header.c, HEADER_TAGS_MAX)."""
-_LONGEST: Final = 1024
-"""Bytes of a name, version, release or architecture; the longest known names have about 100."""
+_MAX_STRING_BYTES: Final = 1024
+"""In bytes, for a name, version, release or architecture. The longest known names: about 100."""
 
 
 def parse_header(raw: bytes) -> Package | Unknown:
@@ -49,7 +49,7 @@ def _wanted_tags(raw: bytes) -> Mapping[int, str] | Unknown:
         return Unknown("an rpm header is cut off")
     entries, length = _COUNTS.unpack_from(raw)
     start = _COUNTS.size + entries * _ENTRY.size
-    if entries > _MOST_ENTRIES or len(raw) < start + length:
+    if entries > _MAX_ENTRIES or len(raw) < start + length:
         return Unknown("an rpm header is cut off, or is none")
     store = memoryview(raw)[start : start + length]
     tags: dict[int, str] = {}
@@ -69,7 +69,7 @@ def _value(store: memoryview, kind: int, offset: int, count: int) -> str | None:
     if kind == _INT32:
         field = store[offset : offset + _NUMBER.size]
         return str(_NUMBER.unpack(field)[0]) if len(field) == _NUMBER.size else None
-    text, end, _ = bytes(store[offset : offset + _LONGEST]).partition(b"\0")
+    text, end, _ = bytes(store[offset : offset + _MAX_STRING_BYTES]).partition(b"\0")
     if kind != _STRING or not end:
         return None
     return text.decode(errors="replace")

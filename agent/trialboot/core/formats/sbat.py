@@ -2,7 +2,7 @@
 
 SBAT.md of https://github.com/rhboot/shim. A program has its own rows in the section `.sbat`. shim
 refuses it if one of its components is older than the level in the variable SbatLevel demands. shim
-brings a level of its own in `.sbatlevel`, and takes the newer one (its sbat.c).
+carries its own level in `.sbatlevel`, and uses the newer of the two (its sbat.c).
 """
 
 import re
@@ -16,19 +16,19 @@ Generations: TypeAlias = tuple[tuple[str, int], ...]
 
 _OWN: Final = "sbat"
 """The component of the format itself."""
-_VERSION: Final = 4
+_VERSION_COLUMN: Final = 4
 """The column with the vendor's version."""
-_LONGEST: Final = 64
-"""Characters of a version; a longer text is none."""
+_MAX_VERSION_LENGTH: Final = 64
+"""The maximum length of a version, in characters; a longer one is ignored."""
 _OFFSETS: Final = struct.Struct("<II")
-"""Format version of `.sbatlevel`, and offset of the automatic level, counted behind the former."""
+"""The format version of `.sbatlevel`, and the automatic level's offset from that field's end."""
 _ROW: Final = regex(r"([^,]+),([0-9]{1,5})(?:,|$)")
 """Component and generation, the first two columns."""
 _DATE: Final = regex(r"sbat,1,(\d{10})(?=[\n,]|\Z)", re.ASCII)
 
 
 def parse_generations(text: str) -> Generations:
-    """Return the components of a program, or the lowest generations that a level still takes."""
+    """Return the components of a program, or the lowest generations that a level still accepts."""
     rows = (_ROW.match(line) for line in text.split("\0", 1)[0].splitlines())
     return tuple(
         (row[1], int(row[2])) for row in rows if row and row[1].isprintable() and row[1] != _OWN
@@ -36,13 +36,13 @@ def parse_generations(text: str) -> Generations:
 
 
 def parse_version(text: str) -> str:
-    """Return the version of a program as its distribution calls it; empty if it tells none."""
+    """Return the version of a program as its distribution calls it; empty if it has none."""
     rows = [line.split(",") for line in text.split("\0", 1)[0].splitlines()]
-    told = [row for row in rows if len(row) > _VERSION and row[0] != _OWN]
+    versioned = [row for row in rows if len(row) > _VERSION_COLUMN and row[0] != _OWN]
     # The project's own row comes first, and those of its distributors are named after it.
-    by_vendor = [row for row in told if "." in row[0]]
-    version = next((row[_VERSION] for row in (*by_vendor, *told)), "")
-    return version if version.isprintable() and len(version) <= _LONGEST else ""
+    by_vendor = [row for row in versioned if "." in row[0]]
+    version = next((row[_VERSION_COLUMN] for row in (*by_vendor, *versioned)), "")
+    return version if version.isprintable() and len(version) <= _MAX_VERSION_LENGTH else ""
 
 
 def parse_automatic_level(section: bytes) -> str:
@@ -55,14 +55,14 @@ def parse_automatic_level(section: bytes) -> str:
 
 
 def newer_level(current: str, brought: str) -> str:
-    """Return the level that counts at the next start: the other one only if it is newer."""
+    """Return the level that applies at the next boot: `brought` only if it is newer."""
     dates = [_DATE.match(level) for level in (current, brought)]
     then, now = (found[1] if found else "" for found in dates)
     return brought if now > then else current
 
 
 def revoked_by(level: str, generations: Generations) -> str:
-    """Return why a level refuses a program: `grub 3, not 4`; empty if it takes it."""
+    """Return why a level refuses a program: `grub 3, not 4`; empty if it accepts it."""
     lowest = dict(parse_generations(level))
     refused = (
         f"{component} {generation}, not {lowest[component]}"

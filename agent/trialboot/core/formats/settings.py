@@ -1,4 +1,4 @@
-"""Turns a parsed TOML file into the fields of a dataclass, and tells the right form of mistakes.
+"""Turns a parsed TOML file into the fields of a dataclass, and suggests corrections.
 
 A field that is a dataclass itself is a section of the file.
 """
@@ -11,10 +11,10 @@ from typing import Any, Final, TypeVar, get_type_hints
 from trialboot.core.formats.handwritten import Document, Key, Mistake
 from trialboot.core.language import Word
 
-_MOST_SECONDS: Final = 31_536_000
-"""A year. Nobody waits longer, and this also refuses inf and nan."""
-_MOST_SHOWN: Final = 80
-"""Letters of a wrong value: it may be a whole file that lost a quote."""
+_MAX_SECONDS: Final = 31_536_000
+"""One year. The limit also rejects inf and nan."""
+_MAX_SHOWN: Final = 80
+"""How many characters of a wrong value are shown: a missing quote can make it the whole file."""
 _T = TypeVar("_T")
 
 
@@ -98,7 +98,7 @@ def _unknown(key: Key, hints: Mapping[str, Any]) -> str:
 
 
 def _value(hint: Any, value: Any, name: str) -> Any:
-    """Return a value as the dataclass has it. Raises `ValueError` with the right form."""
+    """Convert a value to the field's type. Raises `ValueError` with a suggested correction."""
     if is_dataclass(hint):
         raise ValueError(f"{name} is a section: write [{name}]")
     if not _fits(hint, value):
@@ -112,7 +112,7 @@ def _fits(hint: Any, value: Any) -> bool:
     if isinstance(hint, type) and issubclass(hint, Word):
         return value in list(hint)
     if hint is float:
-        return type(value) in {int, float} and 0 <= value <= _MOST_SECONDS
+        return type(value) in {int, float} and 0 <= value <= _MAX_SECONDS
     if hint in {bool, str}:
         return type(value) is hint
     return isinstance(value, list) and all(isinstance(item, str) for item in value)
@@ -132,14 +132,14 @@ def _right_value(hint: Any, value: Any) -> str:
         }.get(hint, ("a list of names", form.names))
         meant = guess(value)
     found = form.as_toml(value)
-    if len(found) > _MOST_SHOWN:
-        found = f"{found[:_MOST_SHOWN]}..."
+    if len(found) > _MAX_SHOWN:
+        found = f"{found[:_MAX_SHOWN]}..."
     proposal = "" if meant is None else f"; write {form.as_toml(meant)}"
     return f"{wanted}, not {found}{proposal}"
 
 
 def _right_form() -> ModuleType:
-    """Return what proposes right forms: only a mistake needs its libraries."""
+    """Import `rightform` lazily: its libraries are needed only after a mistake."""
     from trialboot.core.formats import rightform  # noqa: PLC0415  as the docstring says
 
     return rightform

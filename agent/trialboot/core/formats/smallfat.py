@@ -10,7 +10,7 @@ from typing import Final
 from trialboot.core.dataclass import dataclass
 
 SIZE: Final = 4096
-"""Bytes of the file system."""
+"""The size of the file system, in bytes."""
 FILE_SIZE: Final = 1024
 _SECTOR: Final = 512
 _SECTORS: Final = SIZE // _SECTOR
@@ -40,7 +40,7 @@ def format_small_fat(fat: SmallFat) -> bytes:
 
 
 def parse_small_fat(sectors: bytes) -> SmallFat | None:
-    """Return what a file system of ours holds; None if these are other bytes."""
+    """Parse a file system written by `format_small_fat`; None for any other bytes."""
     if len(sectors) < SIZE:
         return None
     (number,) = struct.unpack_from("<I", sectors, _SERIAL_AT)
