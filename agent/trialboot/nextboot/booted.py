@@ -1,4 +1,4 @@
-"""Finds out what this boot loaded: by the kernel's command line, once for each boot.
+"""Finds out what this boot loaded: from the kernel's command line, once per boot.
 
 The first snapshot of a boot does this and stores the result. Later, packages may have replaced the
 files.
@@ -27,8 +27,8 @@ from trialboot.writers import store
 from trialboot.writers.vault import bootsets
 
 _PATHS: Final = (f"{store.STATE}/ran.json", f"{store.RUN}/ran.json")
-"""Where it is stored. The second one outlives a purge and a new installation in one boot: by then
-our own hard links have changed the files' ctime."""
+"""Where the result is stored. The second copy survives a purge and reinstallation within one boot;
+by then our own hard links have changed the files' ctime."""
 
 
 def read_booted_set(
@@ -41,7 +41,7 @@ def read_booted_set(
             return stored
     booted = try_read(lambda: _find_booted_set(context, trial))
     if remember and isinstance(booted, BootedSet):
-        # On a full disk each snapshot finds it again, as long as its files do not change.
+        # On a full disk each snapshot identifies it again, as long as its files do not change.
         with suppress(StoreError):
             for path in _PATHS:
                 store.save(context.host, path, booted)
@@ -65,7 +65,7 @@ def _find_booted_set(context: NextBootContext, trial: Trial) -> BootedSet:
 
 
 def _loader_command_line(context: NextBootContext) -> str:
-    """Return the command line as in the menu entry; after kexec only if it started our trial.
+    """Return the menu entry's command line. Raises `HostError` after a kexec that is not ours.
 
     Another kexec may use the command line of an entry, or of the known-good, with other files.
     """
@@ -92,7 +92,7 @@ def _find_by_entry(context: NextBootContext, line: str, trial: Trial) -> BootedS
 
 
 def _find_foretold(context: NextBootContext, line: str, trial: Trial) -> BootedSet | None:
-    """Return the armed candidate if it was to boot now and no menu is there to find it in."""
+    """Return the armed candidate if it was due to boot and a boot partition is not mounted."""
     if trial.candidate is None or not lost_partition(context.host):
         return None
     foretold = read_foretold(context.host, context.kernel.boot)
@@ -103,7 +103,7 @@ def _find_foretold(context: NextBootContext, line: str, trial: Trial) -> BootedS
 
 
 def _find_candidate(context: NextBootContext, entry: EntryId, trial: Trial) -> BootedSet | None:
-    """Return the armed candidate from the vault, if this boot used its entry; else None.
+    """Return the armed candidate from the vault, if this boot used its entry, or None.
 
     Its files on disk may have changed since. A trial that we cannot identify would never end.
     """

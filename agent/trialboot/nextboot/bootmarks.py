@@ -1,6 +1,7 @@
-"""Keeps the marks of boots, and what the last shutdown foretold, until the next one-shot is set.
+"""Stores boot marks, and the last shutdown's prediction, until the next one-shot is set.
 
-Only hosts whose loader is pinned have the folder for marks: other boots start no process for one.
+The folder for marks exists only if the loader is pinned. Without it, a boot starts no process to
+write a mark.
 """
 
 from contextlib import suppress
@@ -29,7 +30,7 @@ def read_marks(host: Host, running: BootId) -> tuple[Mark, ...]:
 
 
 def marked_boots(host: Host) -> set[BootId]:
-    """Return the boots that have left a mark since the last one-shot was set, with this one."""
+    """Return the boots that left a mark since the last one-shot was set, including this one."""
     return {BootId(path.stem) for path in host.path(MARKS).glob(f"*{_ENDING}")}
 
 
@@ -44,7 +45,7 @@ def _read_mark(path: Path) -> Mark | Unknown:
 
 
 def read_foretold(host: Host, running: BootId) -> Foretold | None:
-    """Return what the boot before this one has foretold; None if it has not."""
+    """Return the previous boot's prediction for this one; None if it made none."""
     foretold = store.load(host, FORETOLD, Foretold)
     return foretold if isinstance(foretold, Foretold) and foretold.boot != running else None
 
@@ -56,7 +57,7 @@ def foretell(host: Host, foretold: Foretold) -> None:
 
 
 def renew_marks(host: Host) -> None:
-    """Delete what boots have left, and have the next ones leave marks: a new one-shot begins anew.
+    """Delete the marks and the prediction for a new one-shot, and let later boots leave marks.
 
     Raises `StoreError`.
     """
@@ -65,9 +66,9 @@ def renew_marks(host: Host) -> None:
 
 
 def end_marks(host: Host) -> None:
-    """Delete all of it with its folder: no boot leaves a mark any more. Raises `StoreError`."""
+    """Delete marks, prediction and folder, so that boots leave no marks. Raises `StoreError`."""
     _forget_boots(host)
-    with suppress(OSError):  # it is not there, or has somebody's file
+    with suppress(OSError):  # it does not exist, or contains a foreign file
         host.path(MARKS).rmdir()
 
 

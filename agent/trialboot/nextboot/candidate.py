@@ -24,7 +24,7 @@ def read_candidate(
     """Return what `after` changes, and which nodes are like this one.
 
     None if it changes nothing, or if a part of the answer is not known. Interfaces may be unknown:
-    nodes with that fault are a kind of their own.
+    nodes with that fault form a cohort of their own.
     """
     if isinstance(before, Unknown) or isinstance(after, Unknown) or isinstance(rows, Unknown):
         return None
@@ -39,7 +39,7 @@ def read_candidate(
     except ConfigError:
         return None
     newest, has_cni = contracts[0] if contracts else None, read_configuration(host) is not None
-    # Up to 0.2.0 no node named its architecture: those of x86-64 still have to find each other.
+    # Up to 0.2.0 no node named its architecture: x86-64 nodes still have to find each other.
     machine = "" if host.architecture is X86_64 else host.machine
     like = cohort_of(taken.equipment.interfaces, newest, label, machine, has_cni=has_cni)
     return Candidate(parts=parts, like=like)

@@ -1,4 +1,4 @@
-"""Finds what has changed on disk since the pinned known-good was kept, and whether it has room."""
+"""Finds damage to the pinned known-good, and a lack of space in the vault."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -33,7 +33,7 @@ def find_damage(
 ) -> tuple[str, ...]:
     """Return what has changed on disk since the pinned known-good was kept.
 
-    Nothing is known to have where its partition is not mounted.
+    No damage is reported while its partition is not mounted.
     """
     good = trial.known_good
     if good is None or not trial.pinned or lost_partition(context.host):
@@ -41,9 +41,9 @@ def find_damage(
     return tuple(
         why
         for why in (
-            *_other_files(context, good),
+            *_changed_files(context, good),
             *_initrd_damage(context, good),
-            _other_firmware(context, good, base),
+            _changed_firmware(context, good, base),
             *_modules_damage(context, good),
             *_menu_damage(context, good),
         )
@@ -52,9 +52,9 @@ def find_damage(
 
 
 def find_crowding(context: NextBootContext, trial: Trial) -> BootPartitionFull | None:
-    """Return an event if the boot set before the known-good takes the room for package runs.
+    """Return an event if the previous known-good uses space that package runs need.
 
-    Also if it has gone for a candidate's room already: nobody may be led back to it then.
+    Also if it was already deleted to make space for a candidate, so that nothing returns to it.
     """
     good, before = trial.known_good, trial.previous
     if good is None or before is None:
@@ -70,7 +70,7 @@ def find_crowding(context: NextBootContext, trial: Trial) -> BootPartitionFull |
 
 
 def find_lack(host: Host, trial: Trial, wanted: BootSet) -> tuple[str, ...]:
-    """Return why the wanted boot set could not be kept, if there still is no room for it."""
+    """Return why the wanted boot set could not be kept, if there still is no space for it."""
     lack = trial.lack
     if lack is None or lack.fingerprint != wanted.fingerprint:
         return ()
@@ -78,26 +78,27 @@ def find_lack(host: Host, trial: Trial, wanted: BootSet) -> tuple[str, ...]:
     return () if isinstance(free, Unknown) or free >= lack.enough else (lack.why,)
 
 
-def _other_files(context: NextBootContext, good: BootSet) -> tuple[str, ...]:
+def _changed_files(context: NextBootContext, good: BootSet) -> tuple[str, ...]:
     wanted = parts.boot_parts(context.host, good.fingerprint)
     if isinstance(wanted, Unknown):
         return (wanted.why,)
-    return tuple(_other_file(context, path, identity) for path, identity in wanted)
+    return tuple(_changed_file(context, path, identity) for path, identity in wanted)
 
 
-def _other_file(context: NextBootContext, path: str, identity: str) -> str:
+def _changed_file(context: NextBootContext, path: str, identity: str) -> str:
     if try_read(lambda: context.host.exists(path)) is False:
         return f"{path} is gone"
     current = try_read(lambda: cached_sha256(context.host.path(path), context.cache))
-    # A file that cannot be read now may still be whole.
+    # A file that cannot be read now may still be intact.
     has_changed = isinstance(current, str) and current != identity
     return f"{path} is not what was kept" if has_changed else ""
 
 
 def _initrd_damage(context: NextBootContext, good: BootSet) -> Iterator[str]:
-    """Yield which kept initrds the next run of dracut would damage, or the kernel does not find.
+    """Yield each kept initrd that dracut would overwrite, or that the kernel would not find.
 
-    The first are repaired before it runs. The second one has the kept firmware and modules.
+    Those that dracut would overwrite are repaired before it runs. The one that the kernel may not
+    find is the second initrd, which mounts the kept firmware and modules.
     """
     shared = try_read(lambda: ownfiles.shared_initrds(context.host, good.fingerprint))
     for path in () if isinstance(shared, Unknown) else shared:
@@ -108,7 +109,7 @@ def _initrd_damage(context: NextBootContext, good: BootSet) -> Iterator[str]:
         yield f"the kernel does not find the kept {parts.SECOND}" if misplaced is True else ""
 
 
-def _other_firmware(context: NextBootContext, good: BootSet, base: BootDetail | Unknown) -> str:
+def _changed_firmware(context: NextBootContext, good: BootSet, base: BootDetail | Unknown) -> str:
     folder = layout.firmware_of(good.fingerprint)
     if try_read(lambda: context.host.exists(folder)) is False:
         return f"{folder} is gone"
@@ -140,9 +141,9 @@ def _modules_damage(context: NextBootContext, good: BootSet) -> Iterator[str]:
 def _menu_damage(context: NextBootContext, good: BootSet) -> tuple[str, ...]:
     """Return what is wrong with the known-good's entry, or that it is not the default any more.
 
-    Tools that add an argument to every entry add it here, too: one that panics would then be in
-    what is tried, and in what it falls back on. What somebody else has made the default is tried
-    as `wanted`.
+    Tools that add an argument to every entry add it here too, so an argument that causes a panic
+    would be in both the candidate and the fallback. If somebody else has changed the default, that
+    entry is tried as `wanted`.
     """
     menu = context.menu
     if isinstance(menu, Unknown):
@@ -156,6 +157,6 @@ def _menu_damage(context: NextBootContext, good: BootSet) -> tuple[str, ...]:
     try:
         kept = parts.boot_files(context.host, good.fingerprint)
     except VaultError:
-        return default  # reported by `_other_files`
+        return default  # reported by `_changed_files`
     edits = try_read(lambda: own_entry.edits(context.host, menu, kept))
     return default if isinstance(edits, Unknown) else (*edits, *default)

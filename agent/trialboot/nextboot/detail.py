@@ -24,7 +24,7 @@ from trialboot.writers.vault import bootsets, layout, linkedmodules, parts
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HashedFiles:
-    """A host's files, and the hashes that are known of them; new ones are added."""
+    """A host and its cache of file hashes, which reading extends."""
 
     host: Host
     cache: Cache
@@ -151,8 +151,9 @@ def _read_loaded(
 def files_of(host: Host, entry: MenuEntry) -> list[str]:
     """Return the kernel of an entry and the initrds that its boot loader will load.
 
-    If one initrd is not there, GRUB loads none (grub-core/loader/linux.c, grub_initrd_init), and
-    starts the kernel. That it is not there is certain in the folder where the kernel was found.
+    If one initrd is missing, GRUB loads none (grub-core/loader/linux.c, grub_initrd_init) and
+    starts the kernel anyway. An initrd is known to be missing only if its path is in the kernel's
+    folder.
     """
     files = [known(bootmenu.host_path(host, entry.kernel))]
     for path in entry.initrds:
@@ -165,7 +166,7 @@ def files_of(host: Host, entry: MenuEntry) -> list[str]:
 
 
 def module_files(source: HashedFiles, release: str) -> Tree:
-    """Return the modules of a release with their hashes, also those behind links.
+    """Return the modules of a release with their hashes, including the targets of links.
 
     Raises `OSError`.
     """
@@ -188,13 +189,13 @@ def _modules_identity(source: HashedFiles, release: str, folder: str) -> str:
 
 
 def _as_asked_for(context: NextBootContext, firmware: Tree) -> Tree:
-    """Return the firmware tree. One that is not there never changes if nothing asks for firmware.
+    """Return the firmware tree; an empty one counts as unchanged if no module requests firmware.
 
-    All that tells when the folder went is the time of the folder above it, which the installation
-    of any package can change, also of our own.
+    The only sign of when the folder was deleted is the time of its parent folder, which installing
+    any package can change, including ours.
     """
     loaded = context.snapshot.modules
-    # It is also asked for if that is not known of a module.
+    # A module whose firmware list is unknown counts as requesting firmware.
     if firmware.files or isinstance(loaded, Unknown) or any(each.firmware for each in loaded):
         return firmware
     return replace(firmware, newest_change=0)

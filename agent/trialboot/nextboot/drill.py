@@ -1,4 +1,4 @@
-"""Keeps the order of a drill on disk, beside the trial, for the boot that is to follow it.
+"""Stores a drill's order to fail, next to the trial, for the boot that has to carry it out.
 
 Without a drill there is no file, and no boot starts a process for it.
 """
@@ -17,9 +17,9 @@ ORDER: Final = f"{store.STATE}/drill.json"
 
 @errors_as(StoreError)
 def store_order(host: Host, trial: Trial) -> None:
-    """Make the order that of the trial's drill, or delete it. Raises `StoreError`.
+    """Store the order for the trial's drill, or delete it if there is none. Raises `StoreError`.
 
-    To be called before the boot loader gets the one-shot.
+    Call it before the boot loader gets the one-shot.
     """
     drill = trial.drill
     if drill is None:
@@ -30,7 +30,7 @@ def store_order(host: Host, trial: Trial) -> None:
 
 
 def read_order(host: Host, trial: Trial) -> Order | None:
-    """Return the order of the trial's drill, with what has followed it; None if there is none."""
+    """Return the order for the trial's drill, with the boot that obeyed it, if any; or None."""
     drill = trial.drill
     order = store.load(host, ORDER, Order) if drill else None
     if drill is None or not isinstance(order, Order):

@@ -1,4 +1,4 @@
-"""Reads what this node remembers of its fleet, without asking anybody."""
+"""Reads what this node has stored about its fleet, without any request."""
 
 from typing import Final
 
@@ -16,11 +16,11 @@ from trialboot.host.door import Host
 from trialboot.writers import store
 
 LOOKED: Final = f"{store.STATE}/looked.json"
-"""What the last look at the board has left: a `Looked`."""
+"""The result of the last poll of the board: a `Looked`."""
 
 
 def read_remembered(host: Host, trial: Trial, outlook: Outlook | None) -> Remembered:
-    """Return all that decides when this node looks at the board next."""
+    """Return the state that determines when this node polls the board next."""
     last = store.load(host, LOOKED, Looked)
     return Remembered(
         trial=trial,

@@ -1,4 +1,4 @@
-"""Reads how the last start of this host went: what the boot loader took, and what was needed."""
+"""Reads how the last boot went: what the boot loader started, and what was needed."""
 
 from trialboot.core.commandline import word_of
 from trialboot.core.dataclass import dataclass
@@ -25,9 +25,9 @@ class LastStart:
 
 
 def read_last_start(host: Host, kernel: Kernel, menu: Menu | Unknown, trial: Trial) -> LastStart:
-    """Return what the marks of boots, the boot loader and the last shutdown have left.
+    """Return what the boot marks, the boot loader and the last shutdown recorded.
 
-    A kernel that kexec has started shows nothing of a boot loader.
+    A kernel started by kexec shows nothing about the boot loader.
     """
     if not trial.pinned:
         return LastStart()

@@ -1,4 +1,4 @@
-"""Runs the virtual machines of a rehearsal, and reads what they have said."""
+"""Runs the virtual machines of a rehearsal, and reads their output."""
 
 import secrets
 from collections.abc import Callable
@@ -38,13 +38,13 @@ from trialboot.writers.guest.modules import GuestModules
 from trialboot.writers.guest.rootdisk import write_root_disk
 
 Run: TypeAlias = Callable[[Guest], None]
-"""Runs a guest to its end. What it wrote is in `FOLDER` then. Raises `HostError`."""
+"""Runs a guest until it exits, with its output in `FOLDER`. Raises `HostError`."""
 
 _IMAGE: Final = f"{FOLDER}/guest.cpio"
 _INITRD: Final = f"{FOLDER}/initrd"
 _KVM: Final = "/dev/kvm"
 _NO_KVM: Final = f"{store.RUN}/no-kvm"
-"""Exists once a machine by KVM has not even started its kernel in this boot."""
+"""Exists if, in this boot, a KVM guest has failed even to start its kernel."""
 _TRIES: Final = 3
 _OBJECT_SECONDS: Final = 120.0
 
@@ -87,7 +87,7 @@ def read_entry_files(
 
 
 class Machines:
-    """The guests of one rehearsal. Each is made from files of this host."""
+    """The guests of one rehearsal. Each is built from files of this host."""
 
     def __init__(
         self, host: Host, run: Run, manifest: Manifest | None, read_needs: Callable[[str], Needs]
@@ -150,16 +150,16 @@ class Machines:
         return _INITRD
 
     def _start(self, guest: Guest) -> None:
-        """Run a guest by KVM, if that works here; else on an emulated processor."""
+        """Run a guest with KVM if that works here, otherwise on an emulated processor."""
         if self._host.exists(_KVM) and not self._host.exists(_NO_KVM):
-            self._run_anew(replace(guest, native=True, seconds=guest.seconds / 4))
+            self._run_fresh(replace(guest, native=True, seconds=guest.seconds / 4))
             if self._read("console").strip():
                 return
-            # /dev/kvm is also there where it cannot run a guest.
+            # /dev/kvm can exist on a host that cannot run a guest.
             self._host.path(_NO_KVM).touch()
-        self._run_anew(guest)
+        self._run_fresh(guest)
 
-    def _run_anew(self, guest: Guest) -> None:
+    def _run_fresh(self, guest: Guest) -> None:
         for name in ("console", "result"):
             self._host.path(f"{FOLDER}/{name}").unlink(missing_ok=True)
         self._run(guest)
@@ -173,7 +173,7 @@ class Machines:
 
 
 def _kept_files(host: Host, manifest: Manifest) -> dict[str, bytes]:
-    """Return the kept objects, and their manifest as if another kernel had taken them."""
+    """Return the kept objects, and their manifest as if another kernel had loaded them."""
     files = {objects.MANIFEST: store.as_record(replace(manifest, release="", version=""))}
     for kept in manifest.objects:
         content = objects.recall(host, kept.digest)

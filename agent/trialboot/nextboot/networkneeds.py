@@ -1,4 +1,4 @@
-"""Finds out what this node's network needs of a kernel beside the CNI's programs."""
+"""Finds out what this node's network needs from a kernel apart from the CNI's programs."""
 
 from functools import lru_cache
 from typing import Final
@@ -14,17 +14,17 @@ _FOLDERS: Final = (
     "/usr/lib64/xtables", "/usr/lib/xtables",
     "/etc/iproute2", "/usr/share/iproute2", "/usr/lib/iproute2",
 )  # fmt: skip
-"""What the tools read beside their libraries: extensions of iptables, names of tables."""
+"""What the tools read besides their libraries: iptables extensions, names of tables."""
 _LOADED: Final = "/proc/modules"
 _FILES: Final = ("/etc/protocols", "/etc/services")
-_LARGEST: Final = 16 << 20
-"""Bytes of a module file. Larger ones are those of graphics cards."""
+_MAX_MODULE_BYTES: Final = 16 << 20
+"""The maximum size of a module file, in bytes. Larger ones are graphics drivers."""
 
 
 def read_needs(host: Host, release: str) -> Needs:
-    """Return what is loaded and made again under the kernel of a release.
+    """Return the modules to load and the steps to run under the kernel of a release.
 
-    Nothing, if its modules cannot be found: then a refusal would only say that they were missing.
+    Empty if its modules cannot be found, because a refusal would show only that they are missing.
     """
     tree = f"/lib/modules/{release}"
     steps = _read_steps(host)
@@ -36,7 +36,9 @@ def read_needs(host: Host, release: str) -> Needs:
         files = own_modules(host.read_text(f"{tree}/modules.dep"))
     except HostError:
         return Needs()
-    small = [name for name, path in files.items() if _size(host, f"{tree}/{path}") <= _LARGEST]
+    small = [
+        name for name, path in files.items() if _size(host, f"{tree}/{path}") <= _MAX_MODULE_BYTES
+    ]
     return Needs(modules=modules_of(loaded, small), steps=steps, programs=programs, tree=tree)
 
 

@@ -1,4 +1,4 @@
-"""Makes the outlook: what runs, what would boot next, and what that changes."""
+"""Builds the outlook: what runs, what would boot next, and what that changes."""
 
 from trialboot.config import read_config
 from trialboot.core.bootset import UNREAD
@@ -63,8 +63,7 @@ def read_outlook(
 ) -> Outlook:
     """Return what runs, what would boot next, and what that changes. Raises `HostError`.
 
-    `links` are those with which the snapshot was taken. With `remember`, also store what this boot
-    loaded.
+    `links` are the ones used for the snapshot. With `remember`, also store what this boot loaded.
     """
     if isinstance(taken.kernel, Unknown):
         raise HostError(f"the running kernel cannot be read: {taken.kernel.why}")
@@ -121,7 +120,7 @@ def read_outlook(
         controlled=not isinstance(context.menu, Menu) or is_controlled(context.menu),
         evidence=taken.evidence,
         once=_once_or_waiting(context, trial, wanted, waiting),
-        # While the candidate waits, no one-shot that failed was its own.
+        # A waiting candidate has no one-shot, so a failed one-shot was not for it.
         instead="" if waiting else start.instead,
         unproven=start.unproven,
         needed_by=start.needed_by,
@@ -186,10 +185,10 @@ def _wanted(context: NextBootContext) -> _Wanted:
 def _once_or_waiting(
     context: NextBootContext, trial: Trial, wanted: _Wanted | Unknown, waiting: Choice | None
 ) -> Choice | Unknown | None:
-    """Return what is booted once: what the boot loader has, or else the candidate that waits.
+    """Return the boot loader's one-shot or, without one, the waiting candidate.
 
-    Until the trial knows what this boot is, the candidate comes first: what somebody else has set
-    since must not look like the end of its trial.
+    Until the trial has identified this boot, the candidate comes first: a one-shot that somebody
+    else has set since must not look like the end of its trial.
     """
 
     def read_once() -> Choice | None:
@@ -216,8 +215,8 @@ def _objections(
 ) -> tuple[str, ...]:
     """Return why the wanted boot set must not be tried.
 
-    Also what its entry lacks only because its menu was edited, and is now one of ours. The
-    known-good has that: a host must not lose an argument because it was armed.
+    This includes anything that its entry lost when we replaced a hand-edited menu, and that the
+    known-good still has: a host must not lose an argument because it was armed.
     """
     if isinstance(rows, Unknown):
         return ()
@@ -238,12 +237,12 @@ def _obstacles(
     lack = find_lack(context.host, trial, wanted.detail.boot_set)
     if not rows:
         return lack
-    against = _against(context, protection, wanted.entry)
+    against = _loader_obstacles(context, protection, wanted.entry)
     no_trial = read_why_no_trial(context.host)
     return (*against, *lack, *([no_trial] if no_trial else []))
 
 
-def _against(
+def _loader_obstacles(
     context: NextBootContext, protection: Protection | Unknown, entry: MenuEntry
 ) -> tuple[str, ...]:
     """Return why the boot loader cannot try an entry, or protects too little while it does."""

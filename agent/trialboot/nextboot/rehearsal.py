@@ -1,4 +1,4 @@
-"""Rehearses the next boot: asks its kernel, in a small virtual machine, what this node needs."""
+"""Rehearses the next boot: tests its kernel in a small virtual machine for this node's needs."""
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -30,9 +30,9 @@ from trialboot.writers.vault.room import free_at
 def rehearse(
     host: Host, outlook: Outlook, run: Run, read_needs: Callable[[str], Needs]
 ) -> Rehearsal | None:
-    """Ask the kernel of the next boot; None if the next boot changes nothing.
+    """Rehearse the kernel of the next boot; return None if the next boot changes nothing.
 
-    Raises `TrialbootError` if it is not known what boots, or if the machine cannot be made.
+    Raises `TrialbootError` if it is not known what boots, or if the guest cannot be built.
     """
     wanted, running = outlook.wanted, outlook.running
     if isinstance(wanted, Unknown):
@@ -59,7 +59,7 @@ def rehearse(
 
 @contextmanager
 def _folder(host: Host) -> Iterator[None]:
-    """Begin with an empty folder, and leave none: it may hold 100 MiB."""
+    """Create an empty folder, and delete it afterwards: it may hold 100 MiB."""
     folder = host.path(FOLDER)
     with errors_as(HostError):
         remove_folder(folder)
@@ -78,14 +78,14 @@ def _ask(  # noqa: PLR0917  each has a type of its own
     wanted: Choice,
     running: Choice | Unknown,
 ) -> Rehearsal:
-    """Ask the next kernel; if it refuses something, ask it again, and then the running one."""
+    """Boot the next kernel; if it refuses something, boot the running one, then the next again."""
     menu = read_menu(host)
     following = read_entry_files(host, menu, wanted)
     root = read_root_disk(host, wanted.boot_set.command_line)
     test = machines.try_initrd(following, root)
     if test.why_unusable:
-        # It is only at fault if it fails twice, and the one that runs works: some healthy initrds
-        # of Ubuntu make a kernel complain, and boot all the same.
+        # The initrd is at fault only if it fails twice and the running one works: some healthy
+        # Ubuntu initrds make the kernel complain, and boot anyway.
         control = machines.try_initrd(read_entry_files(host, menu, running), root)
         test = machines.try_initrd(following, root) if control.works else InitrdTest()
     found = replace(found, initrd=test.why_unusable, finds_root=test.finds_root)
@@ -94,17 +94,17 @@ def _ask(  # noqa: PLR0917  each has a type of its own
         return replace(found, unknown=first.why)
     if is_clean(manifest, first):
         return shown_by(found, manifest, first)
-    # Only what the running kernel takes in the same machine can be lost.
-    taken = machines.ask(read_entry_files(host, menu, running))
-    return shown_by(found, manifest, first, machines.ask(following), taken)
+    # Only what the running kernel accepts in the same virtual machine can be lost.
+    baseline = machines.ask(read_entry_files(host, menu, running))
+    return shown_by(found, manifest, first, machines.ask(following), baseline)
 
 
-# --- the disk of the root -----------------------------------------------------------------------
+# --- the root disk ------------------------------------------------------------------------------
 
 _NVME: Final = "nvme"
-"""A disk with several paths has no controller above it, but its name."""
+"""A multipath NVMe disk has no controller above it in sysfs, so it is recognized by its name."""
 _ABOVE: Final = frozenset({"sd"})
-"""Drivers of disks on every controller of SCSI and SATA."""
+"""Generic disk drivers that sit above every SCSI and SATA controller."""
 
 
 def read_root_disk(host: Host, command_line: str) -> RootDisk | Unknown:

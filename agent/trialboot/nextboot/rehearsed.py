@@ -24,7 +24,7 @@ from trialboot.nextboot.fleetmemory import read_answer
 from trialboot.writers import objects, store
 
 RECORD: Final = f"{store.STATE}/rehearsal.json"
-"""What the last rehearsal has shown: a `Rehearsal`."""
+"""The result of the last rehearsal: a `Rehearsal`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,8 +48,8 @@ def read_rehearsed(
 ) -> Rehearsed:
     """Return the changes that `wanted` brings, with what its rehearsal has shown.
 
-    `candidate` is the same boot set as other nodes know it. What `runs` needs no rehearsal: then
-    the next boot changes settings alone.
+    `candidate` is the same boot set as other nodes know it. If `wanted` is the running boot set
+    (`runs`), it needs no rehearsal, because the next boot changes only settings.
     """
     if wanted == runs:
         return Rehearsed(rows)

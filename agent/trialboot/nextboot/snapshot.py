@@ -28,9 +28,9 @@ _T = TypeVar("_T")
 
 
 def take(host: Host, cache: Cache, links: Links | None = None) -> Snapshot:
-    """Read all facts about a host except its network, which needs more rights.
+    """Read all facts about a host except its network, which needs more privileges.
 
-    New hashes are added to `cache`; `links` are those of `read_tree`.
+    New hashes are added to `cache`; `links` is passed to `read_tree`.
     """
     taken_at = host.moment()
     running = kernel.read_kernel(host)

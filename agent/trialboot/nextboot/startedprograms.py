@@ -25,7 +25,7 @@ def read_started_programs(context: NextBootContext, *, remember: bool) -> BootPr
     """Return what started before this boot's kernel, and store it if `remember` is set."""
     kernel, now = context.kernel, context.snapshot.programs
     stored = store.load(context.host, _PATH, StartedPrograms)
-    # kexec starts no boot loader: the last one that ran is that of an earlier boot.
+    # kexec bypasses the boot loader, so the last one that ran belongs to an earlier boot.
     if isinstance(stored, StartedPrograms) and (stored.boot == kernel.boot or kernel.by_kexec):
         return stored.programs
     if isinstance(now, Unknown):
@@ -34,7 +34,7 @@ def read_started_programs(context: NextBootContext, *, remember: bool) -> BootPr
     if changed:
         return changed if isinstance(changed, Unknown) else Unknown(changed)
     if remember:
-        # On a full disk each snapshot finds it again, as long as the files do not change.
+        # On a full disk each snapshot reads it again, as long as the files do not change.
         with suppress(StoreError):
             store.save(context.host, _PATH, StartedPrograms(boot=kernel.boot, programs=now))
     return now
@@ -43,16 +43,16 @@ def read_started_programs(context: NextBootContext, *, remember: bool) -> BootPr
 def read_signed_kernels(
     context: NextBootContext, booted: BootedSet | Unknown, following: MenuEntry
 ) -> SignedKernels | None:
-    """Return whether the running and the next kernel are signed; None if nobody asks for that.
+    """Return whether the running and the next kernel are signed; None without Secure Boot.
 
-    None also if it is not known of one of them.
+    Also None if that is unknown for either kernel.
     """
     programs, menu = context.snapshot.programs, context.menu
     if isinstance(programs, Unknown) or not programs.is_verified:
         return None
     if isinstance(menu, Unknown) or isinstance(booted, Unknown):
         return None
-    # Not by its entry: GRUB's first one has the same id for each kernel that is the newest.
+    # Match by hash, not by entry: GRUB's first entry has the same id for each newest kernel.
     image = booted.detail.boot_set.kernel
     entry = next((each for each in menu.entries if _kernel_of(context, each) == image), None)
     running = _is_signed(context, entry) if entry else None
@@ -79,7 +79,7 @@ def _is_signed(context: NextBootContext, entry: MenuEntry) -> bool | None:
 def _changed_since_boot(context: NextBootContext, programs: BootPrograms) -> str:
     """Return which file was written after this boot; empty if none. Raises `OSError`.
 
-    Boot sectors have no time, but grub-install writes the modules with them.
+    Boot sectors have no timestamp, but grub-install writes the modules at the same time.
     """
     files = [each.place for each in programs.programs if not each.is_on_disk]
     if programs.modules:

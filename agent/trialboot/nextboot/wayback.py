@@ -1,7 +1,7 @@
-"""Tells whether a restart of this machine boots a whole known-good.
+"""Checks whether a reboot of this machine starts an intact known-good.
 
-A bad kernel may lack the module for the file system of the boot loader's files. What they say was
-read at the shutdown before it then: see `core.trial.marks`.
+A bad kernel may lack the module for the file system that holds the boot loader's files. In that
+case, what the previous shutdown read from them is used: see `core.trial.marks`.
 """
 
 from typing import Final
@@ -58,14 +58,14 @@ def boot_partitions(host: Host) -> tuple[str, ...]:
 
 
 def find_behind(host: Host, menu: Menu, good: BootSet | None) -> Fingerprint | None:
-    """Return the known-good if it boots behind the one-shot, whole and as it was kept."""
+    """Return the known-good if it boots after the one-shot, intact and unchanged."""
     if good is None or not menu.once:
         return None
     return good.fingerprint if try_read(lambda: _leads_to(host, menu, good)) is True else None
 
 
 def _leads_to(host: Host, menu: Menu, good: BootSet) -> bool:
-    """Return whether the default boots a kept boot set. Files that were hashed are not read."""
+    """Return whether the default boots a kept boot set. Cached hashes are trusted."""
     files, cache = known(parts.boot_parts(host, good.fingerprint)), contentcache.load(host)
     if any(cached_sha256(host.path(path), cache) != sha256 for path, sha256 in files):
         return False
@@ -96,9 +96,9 @@ def _is_lost(host: Host, place: str) -> bool:
 
 
 def why_not_back(host: Host, good: BootSet | None) -> str:
-    """Return why a restart may not boot the known-good, without a look at the boot loader's files.
+    """Return why a reboot may not start the known-good, without reading the boot loader's files.
 
-    Empty if the last shutdown saw that it does. What the firmware remembers is looked at now.
+    Empty if the last shutdown confirmed that it does. The firmware's variables are read now.
     """
     boot, next_by_firmware = host.boot_id(), read_boot_next(host)
     if isinstance(next_by_firmware, Unknown):

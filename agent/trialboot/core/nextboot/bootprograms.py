@@ -6,14 +6,14 @@ from trialboot.core.formats.sbat import Generations
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BootProgram:
-    """One program, where the firmware or the one before it loads it from."""
+    """One program, at the place from which the firmware or the previous program loads it."""
 
     place: str
     """A file, or the disk whose boot sectors hold it."""
     content: str
     """SHA-256."""
     version: str = ""
-    """As its distribution calls it; empty if it does not tell."""
+    """The distribution's version; empty if the program has none."""
     build: str = ""
     """The build of a GRUB that loads modules from /boot; empty for all others."""
     damage: str = ""
@@ -24,7 +24,7 @@ class BootProgram:
 
     @property
     def is_on_disk(self) -> bool:
-        """Whether it lies in boot sectors, where a BIOS starts it, and is no file."""
+        """Whether it is stored in boot sectors, where a BIOS starts it, instead of a file."""
         return self.place.startswith("/dev/")
 
 
@@ -41,10 +41,10 @@ class GrubModules:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BootPrograms:
-    """All that starts before the kernel, as far as it is on this host's disks."""
+    """Everything on this host's disks that starts before the kernel."""
 
     programs: tuple[BootProgram, ...] = ()
-    """In the order in which they start; of GRUB in boot sectors there is one for each disk."""
+    """In start order. GRUB in boot sectors is listed once per disk."""
     modules: GrubModules | None = None
     is_verified: bool = False
     """Secure Boot refuses programs and kernels without a valid signature."""
@@ -54,7 +54,7 @@ class BootPrograms:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SignedKernels:
-    """Whether the kernel that runs is signed, and the next one."""
+    """Whether the running kernel and the next one are signed."""
 
     running: bool
     following: bool

@@ -23,7 +23,7 @@ _FAMILIES: Final = (
     *("xt_", "ebtable", "ebt_", "cls_", "act_", "sch_", "esp4", "esp6", "xfrm_", "af_packet"),
     "vport_",
 )
-"""How the names of many modules begin."""
+"""Prefixes of module names."""
 # Modules that are part of another one in newer kernels. No file, alias or modules.builtin shows
 # it. Linux commits 023223dfbfb3 (nft_counter), d037abc2414b (nft_objref), c42ba4290b21 (flow
 # tables); Linux 4.19 (connection tracking) and 5.1 (NAT).
@@ -70,7 +70,7 @@ MERGED: Final[Mapping[str, str]] = {
     "sha512_ssse3": "libsha512",
     "xor_neon": "xor",
 }
-# Kinds of interfaces by ETHTOOL_GDRVINFO whose module has another name.
+# Interface kinds (ETHTOOL_GDRVINFO) whose module has a different name.
 _KINDS: Final[Mapping[str, str]] = {
     "802.1Q VLAN Support": "8021q",
     "gre": "ip_gre",
@@ -91,8 +91,8 @@ def carriers(
 ) -> Mapping[str, tuple[str, bool]]:
     """Return the loaded modules that belong to the network: name -> (why, is it needed).
 
-    CNI and default route need their modules. The driver of another device is listed, but it is not
-    needed.
+    The modules of the CNI and of the default route are needed. The driver of any other device is
+    listed as not needed.
     """
     carrying: dict[str, tuple[str, bool]] = {}
     names = {module.name for module in loaded}
@@ -112,5 +112,5 @@ def carriers(
 
 
 def is_of_networks(module: str) -> bool:
-    """Return whether CNIs, kube-proxy or their tools use a module for networks."""
+    """Return whether CNIs, kube-proxy or their tools use a module for networking."""
     return module in _NETWORK or module.startswith(_FAMILIES)

@@ -6,9 +6,9 @@ from trialboot.core.words import Area, Risk
 
 
 class Kind(Word):
-    """The kind of a change: its area, then the difference. Risk and sentence are made from it.
+    """The kind of a change: its area, then the difference. Risk and sentence derive from it.
 
-    Disk and state file have these names: never rename one.
+    These names are stored in records and in the state file: never rename one.
     """
 
     KERNEL_SWITCHED = "kernel.switched"
@@ -32,13 +32,13 @@ class Kind(Word):
     DRIVER_SWITCHED = "drivers.switched"
     FIRMWARE_USED = "firmware.used"
     FIRMWARE_MISSING = "firmware.missing"
-    """A module of the next kernel asks only for files that are not there."""
+    """A module of the next kernel asks only for files that do not exist."""
     FIRMWARE_UNUSED = "firmware.unused"
     FIRMWARE_NOT_KNOWN = "firmware.not_known"
     """It is not known whether this host uses the file."""
     INITRD_MISSING = "initrd.missing"
     INITRD_LEFT_OUT = "initrd.left_out"
-    """GRUB starts the kernel without it, and with it only after a failure."""
+    """GRUB starts the kernel without the initrd, and with it only after a failure."""
     INITRD_DAMAGED = "initrd.damaged"
     INITRD_REBUILT = "initrd.rebuilt"
     INITRD_STALE = "initrd.stale"
@@ -56,12 +56,12 @@ class Kind(Word):
     FIRST_ENTRY = "loader.first_entry"
     """The default names no entry, so the first one boots."""
     LOADER_REPLACED = "loader.replaced"
-    """Another shim or GRUB than in this boot starts before the kernel."""
+    """The next boot starts a different shim or GRUB than this boot did."""
     LOADER_DAMAGED = "loader.damaged"
     LOADER_REVOKED = "loader.revoked"
-    """shim refuses it, because SBAT has revoked its generation."""
+    """shim refuses the program, because SBAT has revoked its generation."""
     GRUB_MISFIT = "loader.grub_misfit"
-    """GRUB is of another build than the modules that it loads."""
+    """GRUB and the modules that it loads are from different builds."""
     REHEARSAL_INITRD = "rehearsal.initrd"
     """The next kernel cannot use the initrd that it would get."""
     REHEARSAL_REFUSED = "rehearsal.refused"

@@ -1,4 +1,4 @@
-"""What the next boot changes, row by row, from what this host uses now."""
+"""Lists what the next boot changes, and rates each change by what this host uses now."""
 
 from collections.abc import Iterable, Iterator
 from typing import Final
@@ -15,18 +15,19 @@ from trialboot.core.nextboot.programchanges import kernel_refused, program_chang
 from trialboot.core.nextboot.snapshot import BootDetail, OtherChanges, Snapshot
 from trialboot.core.words import Risk
 
-# How modules are checked when they are loaded: no program of a CNI feels that.
-_NOT_FELT: Final = frozenset({"MODVERSIONS", "MODULE_SIG", "MODULE_SIG_FORCE"})
+# These options only control how modules are checked on loading: they affect no CNI program.
+_MODULE_CHECK_OPTIONS: Final = frozenset({"MODVERSIONS", "MODULE_SIG", "MODULE_SIG_FORCE"})
 _INITRD_OF: Final = "initrd of "
 _EMPTY_INITRD: Final = (Kind.INITRD_DAMAGED, "empty")
-# Changed again by kubelet and CNI while they run, or of no use to a network.
+# Network and panic sysctls: a change to one of these is a caution instead of a notice.
 _NETWORK_SETTINGS: Final = ("net.", "kernel.unprivileged_bpf", "kernel.panic")
 
 _NO_OTHERS: Final = OtherChanges()
 
-# Files that the boot itself does not read. Those of GRUB and of initrds are read by what makes
-# them, and they are compared; those of a CNI for each pod: Calico renews a token there.
-_NOT_OF_THE_BOOT: Final = (
+# Files that the boot itself does not read. The files of GRUB and of initrds are input to
+# generators, whose output is compared. A CNI's files are read for each pod, and Calico renews a
+# token there.
+_NOT_READ_AT_BOOT: Final = (
     *("file /etc/default/grub", "file /etc/initramfs-tools/", "file /etc/dracut.conf.d/"),
     "file /etc/cni/net.d/",
 )
@@ -53,7 +54,7 @@ def changes(
         *dkms_changes(before, after, taken),
     ]
     if rows:
-        # Alone they are no change: the known-good may have been stale when it proved itself.
+        # These two need another change: the known-good may have proved itself while stale.
         if ahead.stale and not isinstance(ahead.stale, Unknown):
             older = f"older than {', '.join(ahead.stale)}"
             subject = f"{_INITRD_OF}{after.boot_set.release}"
@@ -63,16 +64,16 @@ def changes(
             rows.append(change(Kind.FIRST_ENTRY, *what, why=ahead.fell_back))
     rows += kernel_refused(ahead.signed, after.boot_set.release)
     rows += program_changes(ahead.programs_then, taken.programs)
-    rows += _ahead(ahead, taken)
+    rows += _other_changes(ahead, taken)
     return ordered(tuple(rows))
 
 
 def objections(rows: Iterable[Change]) -> tuple[str, ...]:
     """Return why a boot set must not be tried: the pre-checks that failed.
 
-    Only what is certain counts: a module that this node's network uses now and that the next
-    kernel has neither as a file, nor built in, nor under another name; an initrd that is missing
-    or empty; what the next kernel refused in a rehearsal; and what does not even start a kernel.
+    Only certain failures count: a module that this node's network uses and that the next kernel
+    has neither as a file, nor built in, nor under another name; a missing or empty initrd; a
+    refusal by the next kernel in a rehearsal; and anything that keeps the kernel from starting.
     """
     found = []
     for row in rows:
@@ -82,7 +83,7 @@ def objections(rows: Iterable[Change]) -> tuple[str, ...]:
                 "is a package such as linux-modules-extra missing?"
             )
         elif row.kind is Kind.INITRD_MISSING or (row.kind, row.after) == _EMPTY_INITRD:
-            # Without its release, update-initramfs skips a missing one.
+            # Unless it is given the release, update-initramfs skips a missing initrd.
             release = row.subject.removeprefix(_INITRD_OF)
             found.append(
                 f"the {row.subject} is {row.after}: make it anew (update-initramfs -u -k "
@@ -156,16 +157,16 @@ def _options(before: BootDetail, after: BootDetail) -> Iterator[Change]:
     for name in sorted({*old, *new} & {*CNI_OPTIONS}):
         then, now = old.get(name, "n"), new.get(name, "n")
         if then != now:
-            if then in {"y", "m"} and now == "n" and name not in _NOT_FELT:
+            if then in {"y", "m"} and now == "n" and name not in _MODULE_CHECK_OPTIONS:
                 yield change(Kind.OPTION_LOST, name, then, now, Risk.CAUTION, "a CNI may need it")
             else:
                 yield change(Kind.OPTION_CHANGED, name, then, now, Risk.NOTICE)
 
 
-# --- what the next start does beside ----------------------------------------------------------
+# --- changes outside the boot set ---------------------------------------------------------------
 
 
-def _ahead(ahead: OtherChanges, taken: Snapshot) -> Iterator[Change]:
+def _other_changes(ahead: OtherChanges, taken: Snapshot) -> Iterator[Change]:
     if isinstance(taken.kernel, Kernel) and taken.kernel.kexec_staged:
         why = "«systemctl reboot» may start that kernel; which one it is is not known"
         what = ("kexec", "nothing staged", "a kernel is staged")
@@ -197,14 +198,14 @@ def _settings(
     for kind, subject in sorted({*old, *new}):
         was, is_now = old.get((kind, subject)), new.get((kind, subject))
         is_same = (was and was.value) == (is_now and is_now.value)
-        if is_same or f"{kind} {subject}".startswith(_NOT_OF_THE_BOOT):
+        if is_same or f"{kind} {subject}".startswith(_NOT_READ_AT_BOOT):
             continue
-        felt = (
+        matters = (
             subject.replace("-", "_") in names
             if kind == "blacklist"
             else kind == "sysctl" and subject.startswith(_NETWORK_SETTINGS)
         )
-        risk = Risk.CAUTION if felt else Risk.NOTICE
+        risk = Risk.CAUTION if matters else Risk.NOTICE
         source = is_now.source if is_now else ""
         yield change(Kind.SETTING, f"{kind} {subject}", *_values(kind, was, is_now), risk, source)
 

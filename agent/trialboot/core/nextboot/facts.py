@@ -20,7 +20,7 @@ class Module:
     users: tuple[str, ...] = ()
     """The fourth column: the loaded modules that use this one."""
     protocols: tuple[str, ...] = ()
-    """The kinds of sockets for which the kernel loads it: aliases such as `net-pf-16-proto-12`."""
+    """The socket types for which the kernel loads it: aliases such as `net-pf-16-proto-12`."""
     version: str = ""
     """`/sys/module/NAME/version`; empty if the module has none."""
     srcversion: str = ""
@@ -31,7 +31,7 @@ class Module:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ModuleFile:
-    """The data in the file of a module, in the tree of one kernel (`.modinfo`, elf(5))."""
+    """The metadata of a module file in one kernel's tree (`.modinfo`, elf(5))."""
 
     name: str
     path: str
@@ -67,7 +67,7 @@ class ModuleTree:
     used: tuple[ModuleFile, ...] = ()
     """The files of the modules that this host has loaded, sorted by name."""
     unread: tuple[str, ...] = ()
-    """The files among them that could not be parsed: a sentence each."""
+    """The files in use that could not be parsed: one message each."""
     drivers: tuple[Driver, ...] | Unknown = _NOT_LOOKED_UP
     """One for each device and protocol of this host, sorted by alias."""
 
@@ -99,14 +99,14 @@ class Interface:
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
 class Device:
-    """The firmware of a device: the running one, and one that waits for the next start."""
+    """The firmware of a device: the running one, and one staged for the next boot."""
 
     kind: str
     """`bios`, `microcode`, `nvme`, `disk`, `devlink`, `infiniband`, `gpu`, `fwupd`."""
     name: str
     running: str
     stored: str = ""
-    """The firmware that becomes active at the next start; empty if none waits."""
+    """The firmware that becomes active at the next boot; empty if none is staged."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -116,7 +116,7 @@ class Equipment:
     interfaces: tuple[Interface, ...] | Unknown
     devices: tuple[Device, ...]
     unread: tuple[str, ...] = ()
-    """The sources that exist and could not be read: a sentence each."""
+    """The sources that exist but could not be read: one message each."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)

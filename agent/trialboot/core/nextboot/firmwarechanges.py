@@ -12,8 +12,8 @@ from trialboot.core.nextboot.kernelconfig import firmware_endings
 from trialboot.core.nextboot.snapshot import BootDetail
 from trialboot.core.words import Risk
 
-_OWN_FOLDER: Final = "firmware_class.path"
-"""A parameter of the kernel: a folder in which it looks first."""
+_PATH_OPTION: Final = "firmware_class.path"
+"""The kernel parameter that names a folder to search first."""
 
 
 def firmware_changes(
@@ -24,22 +24,22 @@ def firmware_changes(
     differing = sorted({path for path, _ in old.items() ^ new.items()})
     if not differing:
         return
-    taken, then = _taken(before, loaded), _taken(after, loaded)
-    if isinstance(taken, Unknown) or isinstance(then, Unknown):
+    read_now, read_next = _files_read(before, loaded), _files_read(after, loaded)
+    if isinstance(read_now, Unknown) or isinstance(read_next, Unknown):
         why = "whether this host uses it is not known"
         for path in differing:
             yield change(Kind.FIRMWARE_NOT_KNOWN, path, *_contents(path, old, new, ""), why=why)
         return
-    # What a driver names itself comes last: it counts more than what its wildcards match.
-    asked_for = sorted(taken, key=has_wildcard, reverse=True)
-    names = {path: name for name in asked_for for path in taken[name]}
-    used_then = {path for paths in then.values() for path in paths}
+    # Exact names come last, so that they override wildcard matches.
+    asked_for = sorted(read_now, key=has_wildcard, reverse=True)
+    names = {path: name for name in asked_for for path in read_now[name]}
+    used_next = {path for paths in read_next.values() for path in paths}
     for path in differing:
         asked = names.get(path, "")
-        instead = then[asked][-1] if asked in then and not has_wildcard(asked) else ""
+        instead = read_next[asked][-1] if asked in read_next and not has_wildcard(asked) else ""
         contents = _contents(path, old, new, instead)
-        if asked or path in used_then:
-            risk = Risk.DANGER if asked and asked not in then else Risk.CAUTION
+        if asked or path in used_next:
+            risk = Risk.DANGER if asked and asked not in read_next else Risk.CAUTION
             yield change(Kind.FIRMWARE_USED, path, *contents, risk, "this host uses it")
         else:
             yield change(Kind.FIRMWARE_UNUSED, path, *contents, Risk.NOTICE)
@@ -48,18 +48,18 @@ def firmware_changes(
 def firmware_asked(
     before: BootDetail, after: BootDetail, loaded: tuple[Module, ...] | Unknown
 ) -> Iterator[Change]:
-    """Find modules in use that find their firmware now, and none of it in the next kernel.
+    """Yield a change for each loaded module that finds firmware now but none in the next boot.
 
-    Many modules name several versions of a file, and take the newest that is there.
+    Many modules name several versions of a file, and load the newest that exists.
     """
     if isinstance(loaded, Unknown):
         return
     following = {file.name: file.firmware for file in after.modules.used}
-    reads_others = _endings(before) != _endings(after)
+    endings_differ = _endings(before) != _endings(after)
     asking = [
         (module, module.firmware, asked)
         for module in loaded
-        if (asked := following.get(module.name)) and (reads_others or asked != module.firmware)
+        if (asked := following.get(module.name)) and (endings_differ or asked != module.firmware)
     ]
     if not asking:
         return
@@ -74,15 +74,15 @@ def firmware_asked(
         if packed := next(filter(unpacked.read_for, asked), ""):
             name, then = packed, "not readable"
             why += ", and cannot read the compressed file that is there"
-        if _has_own_folder(after):
-            kind, why = Kind.FIRMWARE_NOT_KNOWN, f"{why}; the folder of {_OWN_FOLDER} may have it"
+        if _has_path_option(after):
+            kind, why = Kind.FIRMWARE_NOT_KNOWN, f"{why}; the folder of {_PATH_OPTION} may have it"
         yield change(kind, name, "read now" if name in names else "not needed", then, why=why)
 
 
 def _contents(
     path: str, old: Mapping[str, str], new: Mapping[str, str], instead: str
 ) -> tuple[str, str]:
-    """Return what a file was and will be; `instead` is the file that the kernel takes then."""
+    """Return what a file was and will be; `instead` is the file that the next kernel loads."""
     if path not in old:
         return "absent", "new"
     if path in new:
@@ -90,27 +90,27 @@ def _contents(
     return "there", f"gone, {instead} is taken" if instead else "gone"
 
 
-def _taken(
+def _files_read(
     boot: BootDetail, loaded: tuple[Module, ...] | Unknown
 ) -> dict[str, tuple[str, ...]] | Unknown:
     """Map each name that a loaded module may ask for to the links and the file that are read."""
     if isinstance(loaded, Unknown):
         return loaded
-    if _has_own_folder(boot):
-        return Unknown(f"{_OWN_FOLDER} on the command line names another folder")
-    taken: dict[str, tuple[str, ...]] = {}
+    if _has_path_option(boot):
+        return Unknown(f"{_PATH_OPTION} on the command line names another folder")
+    found: dict[str, tuple[str, ...]] = {}
     files = _files(boot)
     for module in loaded:
         if isinstance(module.firmware, Unknown):
             return Unknown(f"{module.name}: {module.firmware.why}")
         for asked in module.firmware:
             if paths := files.read_for(asked):
-                taken[asked] = paths
-    return taken
+                found[asked] = paths
+    return found
 
 
-def _has_own_folder(boot: BootDetail) -> bool:
-    return isinstance(word_of(boot.boot_set.command_line, _OWN_FOLDER), str)
+def _has_path_option(boot: BootDetail) -> bool:
+    return isinstance(word_of(boot.boot_set.command_line, _PATH_OPTION), str)
 
 
 def _files(boot: BootDetail, endings: tuple[str, ...] = ()) -> FirmwareFiles:
@@ -118,5 +118,5 @@ def _files(boot: BootDetail, endings: tuple[str, ...] = ()) -> FirmwareFiles:
 
 
 def _endings(boot: BootDetail) -> tuple[str, ...]:
-    """Return the endings of firmware files that a kernel can read."""
+    """Return the firmware file suffixes that a kernel can read."""
     return firmware_endings({} if isinstance(boot.options, Unknown) else dict(boot.options))

@@ -8,9 +8,9 @@ from typing import Final
 from trialboot.core.filetree import Tree
 from trialboot.core.regex import regex
 
-_MOST_LINKS: Final = 40
-"""The kernel follows no more (MAXSYMLINKS)."""
-_TOPS: Final = ("/lib/firmware/", "/usr/lib/firmware/")
+_MAX_LINKS: Final = 40
+"""The kernel's own limit (MAXSYMLINKS)."""
+_ROOTS: Final = ("/lib/firmware/", "/usr/lib/firmware/")
 _PACKED: Final = (".zst", ".xz")
 _WILDCARD: Final = regex(r"[*?[]")
 
@@ -38,8 +38,8 @@ class FirmwareFiles:
     def read_for(self, name: str) -> tuple[str, ...]:
         """Return the links that lead to a name's file, then the file; empty if there is none.
 
-        A link that leads out of the tree counts as a file. A name with wildcards gives those of
-        all files that match: which of them the driver takes is decided as it runs.
+        A link that leads out of the tree counts as a file. A name with wildcards returns the paths
+        of all matching files, because the driver picks one at run time.
         """
         if not has_wildcard(name):
             return self._read_for_one(name)
@@ -51,19 +51,19 @@ class FirmwareFiles:
         return next(filter(None, map(self._follow, paths)), ())
 
     def _names(self, pattern: str) -> list[str]:
-        """Return the names that match a pattern, whichever folder and ending their files have."""
+        """Return the names that match a pattern, whichever folder and suffix their files have."""
         found = {
             path.removeprefix(folder).removesuffix(ending)
             for folder, ending in self._places
             for path in self._matching(f"{folder}{pattern}{ending}")
         }
-        # `mrvl/*` matches packed files too, and no driver asks for them by that name.
+        # `mrvl/*` matches compressed files too, and no driver asks for them by that name.
         return sorted(name for name in found if not name.endswith(_PACKED))
 
     def _matching(self, pattern: str) -> list[str]:
-        """Return the files that match a pattern, as glob(7) has it: no wildcard matches a `/`.
+        """Return the files that match a pattern, as in glob(7): no wildcard matches a `/`.
 
-        Below a link that leads out of the tree no files are known: there it is the pattern itself.
+        Files below a link that leaves the tree are unknown, so the pattern itself is returned.
         """
         folder = _WILDCARD.split(pattern, maxsplit=1)[0].rpartition("/")[0]
         real = self._real_folder(folder)
@@ -83,12 +83,12 @@ class FirmwareFiles:
         passed, end = self._walk(path)
         if end is None:
             return passed
-        return (*passed, end) if end in self._files and len(passed) <= _MOST_LINKS else ()
+        return (*passed, end) if end in self._files and len(passed) <= _MAX_LINKS else ()
 
     def _walk(self, path: str) -> tuple[tuple[str, ...], str | None]:
-        """Return the links on the way of a path, and where they lead; None if that is outside."""
+        """Return the links along a path, and the resolved path (None if it leaves the tree)."""
         passed: list[str] = []
-        while len(passed) <= _MOST_LINKS and (link := self._linked(path)):
+        while len(passed) <= _MAX_LINKS and (link := self._linked(path)):
             passed.append(link)
             target = _target_of(link, self._links[link])
             if not target:
@@ -97,7 +97,7 @@ class FirmwareFiles:
         return tuple(passed), path
 
     def _linked(self, path: str) -> str:
-        """Return the link among a path and the folders above it; empty if there is none."""
+        """Return the path or the parent folder that is a link; empty if there is none."""
         if path in self._links:
             return path
         folder = path.rpartition("/")[0]
@@ -107,8 +107,8 @@ class FirmwareFiles:
 
 
 def _target_of(link: str, text: str) -> str:
-    """Return where a link leads to, as a path of the tree; empty if that is elsewhere."""
-    top = next((top for top in _TOPS if text.startswith(top)), "")
+    """Return a link's target as a path in the tree; empty if it is outside."""
+    top = next((top for top in _ROOTS if text.startswith(top)), "")
     path = text.removeprefix(top) if top else posixpath.join(posixpath.dirname(link), text)
     path = posixpath.normpath(path)
     return "" if path.startswith(("/", "..")) else path

@@ -1,4 +1,4 @@
-"""Defines the small virtual machine of a rehearsal: what QEMU boots, and what comes back."""
+"""Defines the small virtual machine of a rehearsal: what QEMU boots, and what it reports."""
 
 import json
 from collections.abc import Iterable
@@ -13,51 +13,51 @@ from trialboot.core.regex import regex
 from trialboot.core.verify.loadtest import LoadTest
 
 MEMORY: Final = 768
-"""MiB. What the guest does not touch costs the host nothing."""
+"""The guest's memory, in MiB. Pages that the guest does not touch cost the host nothing."""
 FOLDER: Final = "/var/lib/trialboot/rehearsal"
-"""What the machine is made of, and what it wrote. It is deleted after each rehearsal."""
+"""Holds the guest's input and output files. It is deleted after each rehearsal."""
 PLAN: Final = "/plan.json"
-"""In the guest: its `Plan`."""
+"""The path of the `Plan` in the guest."""
 
 # A panic ends QEMU at once (-no-reboot). Mitigations only cost time.
-_WORDS: Final = "loglevel=4 panic=-1 oops=panic mitigations=off"
+_KERNEL_ARGUMENTS: Final = "loglevel=4 panic=-1 oops=panic mitigations=off"
 _EMULATED: Final = ("-accel", "tcg,tb-size=64,split-wx=on", "-cpu")
-"""With split-wx no memory is written and run: the sandbox of the service forbids that."""
+"""With split-wx no memory is both writable and executable, which the service's sandbox forbids."""
 _NATIVE: Final = ("-accel", "kvm", "-cpu", "host")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Guest:
-    """One start of the machine."""
+    """One boot of the virtual machine."""
 
     kernel: str
     initrd: str
     words: str = ""
-    """For the kernel's command line, beside those that each guest gets."""
+    """Kernel arguments, in addition to those that every guest gets."""
     disk: str = ""
     """The file that is its only disk; empty if it has none."""
     driver: str = ""
-    """What drives that disk in the guest: a key of `CONTROLLERS`."""
+    """The guest's driver for that disk: a key of `CONTROLLERS`."""
     native: bool = False
-    """By KVM; else the processor is emulated."""
+    """Whether to use KVM instead of an emulated processor."""
     seconds: float = 600.0
-    """After these it is ended. At idle priority, half a minute of work can take that long."""
+    """The time limit. At idle priority, half a minute of work can take this long."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Step:
-    """Something of this node's network that is made again in the guest."""
+    """A part of this node's network that is recreated in the guest."""
 
     name: str
     """As screens show it: `rules of ip6tables`."""
     command: tuple[str, ...]
     text: str = ""
-    """What the command reads."""
+    """The command's standard input."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Needs:
-    """What this node's network needs of a kernel beside the CNI's programs, and what makes it."""
+    """What this node's network needs from a kernel apart from the CNI's programs."""
 
     modules: tuple[str, ...] = ()
     """Loaded first, in this order."""
@@ -73,9 +73,9 @@ class Plan:
     """What the guest is to do."""
 
     nonce: str
-    """The result has it too: nothing that an earlier machine wrote is taken for it."""
+    """Repeated in the report, so that an earlier guest's output is not mistaken for it."""
     seconds: float
-    """For all objects together."""
+    """The time limit for all objects together."""
     modules: tuple[str, ...] = ()
     steps: tuple[Step, ...] = ()
 
@@ -86,12 +86,12 @@ class Done:
 
     name: str
     why: str = ""
-    """What the command said when it failed; empty if it did what it should."""
+    """The command's error message; empty if it succeeded."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Report:
-    """All that one guest has found out."""
+    """The results of one guest."""
 
     nonce: str
     test: LoadTest
@@ -102,13 +102,13 @@ class Report:
 def qemu_command(
     guest: Guest, folder: str, architecture: Architecture = X86_64
 ) -> tuple[str, ...]:
-    """Return the command that runs a guest; its messages and its result are files of `folder`.
+    """Return the command that runs a guest; its messages and its result go to files in `folder`.
 
     The first serial port has the kernel's messages, the second one the result.
     """
     machine = architecture.guest
     processor = _NATIVE if guest.native else (*_EMULATED, machine.emulated)
-    words = f"console={machine.console} {_WORDS} {machine.words}".rstrip()
+    words = f"console={machine.console} {_KERNEL_ARGUMENTS} {machine.words}".rstrip()
     disk = (
         *("-drive", f"file={guest.disk},format=raw,if=none,id=root,cache=unsafe"),
         *(word for device in CONTROLLERS.get(guest.driver, ()) for word in ("-device", device)),
@@ -125,7 +125,7 @@ def qemu_command(
 
 
 def parse_report(text: str, nonce: str) -> Report | Unknown:
-    """Parse what a guest wrote. Without its last line it did not come to its end."""
+    """Parse what a guest wrote. Without its last line the guest did not finish."""
     line = text.rpartition("\n")[0].rpartition("\n")[2]
     try:
         report = parse(Report, json.loads(line))
@@ -134,19 +134,19 @@ def parse_report(text: str, nonce: str) -> Report | Unknown:
     return report if report.nonce == nonce else Unknown("its result is of another machine")
 
 
-_LONGEST: Final = 300
-_EXPLAINING: Final = ("Kernel panic", "Initramfs unpacking failed", "Out of memory")
+_MAX_LINE_LENGTH: Final = 300
+_FAILURE_MESSAGES: Final = ("Kernel panic", "Initramfs unpacking failed", "Out of memory")
 _TIME: Final = regex(r"(?m)^(?:\[[^]]*\])+ ")
-"""A line begins with `[    1.234567] `; some kernels name its caller behind that: `[    T1]`."""
+"""A line begins with `[ 1.234567] `; some kernels add the caller after that: `[ T1]`."""
 
 
 def last_words(console: str) -> str:
-    """Return what the kernel said last, as far as it explains why a guest did not end well."""
+    """Return the console line that explains why a guest failed, or otherwise the last line."""
     lines = [line for line in _TIME.sub("", console).splitlines() if line.strip()]
-    explaining = (line for line in lines if any(words in line for words in _EXPLAINING))
-    return next(explaining, "".join(lines[-1:]))[:_LONGEST]
+    explaining = (line for line in lines if any(words in line for words in _FAILURE_MESSAGES))
+    return next(explaining, "".join(lines[-1:]))[:_MAX_LINE_LENGTH]
 
 
 def failed(done: Iterable[Done]) -> dict[str, str]:
-    """Map the name of what failed to what was said."""
+    """Map the name of each failed step or module to its error message."""
     return {each.name: each.why for each in done if each.why}

@@ -43,10 +43,11 @@ def parse_options(text: str) -> dict[str, str]:
 
 
 def firmware_endings(options: Mapping[str, str]) -> tuple[str, ...]:
-    """Return the endings of firmware files that a kernel can read, in the order that it has.
+    """Return the firmware file suffixes that a kernel can read, in the order that it tries them.
 
-    Linux 5.3 learned .xz with one option; 5.19 added .zst, and an option for each form
-    (drivers/base/firmware_loader/Kconfig). What a configuration does not name counts as readable.
+    Linux 5.3 added .xz with one option; 5.19 added .zst, and an option for each form
+    (drivers/base/firmware_loader/Kconfig). A format that the configuration does not mention counts
+    as readable.
     """
     readable = options.get(_COMPRESSION, "")
     has_forms = any(name in options for name, _ in _FORMS)

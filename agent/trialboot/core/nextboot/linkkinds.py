@@ -1,6 +1,6 @@
-"""Makes a step of each kind of link and of policy rule that a node has, as `ip -json` lists them.
+"""Builds a step for each kind of link and policy rule that `ip -json` lists on a node.
 
-The addresses, ids and names are made up: a kernel refuses a kind of link, or one of its options.
+Addresses, ids and names are made up, because a kernel refuses only a kind of link or an option.
 """
 
 import json
@@ -16,16 +16,16 @@ _ENDS6: Final = "local 2001:db8::1 remote 2001:db8::2"
 
 
 class _Kind(NamedTuple):
-    """How `ip link add` makes a kind of link."""
+    """How `ip link add` creates a kind of link."""
 
     options: tuple[str, ...] = ()
-    """Those of `ip -json -details link` that matter; the value is an option of its own."""
+    """The relevant attributes of `ip -json -details link` that have a value."""
     flags: tuple[str, ...] = ()
-    """Attributes that matter, and whose value is yes or no."""
+    """The relevant boolean attributes."""
     words: str = ""
-    """What it cannot do without, where it is not `external`."""
+    """Required arguments, unless the link is `external`."""
     above: bool = False
-    """It needs another link."""
+    """It needs a parent link."""
 
 
 _KINDS: Final[Mapping[str, _Kind]] = {
@@ -54,10 +54,13 @@ _KINDS: Final[Mapping[str, _Kind]] = {
     "wireguard": _Kind(),
     "xfrm": _Kind(words="if_id 1", above=True),
 }
-_WORDS: Final = {"udp_zero_csum6_rx": "udp6zerocsumrx", "udp_zero_csum6_tx": "udp6zerocsumtx"}
-"""Options whose name in JSON is not that on the command line."""
+_OPTION_NAMES: Final = {
+    "udp_zero_csum6_rx": "udp6zerocsumrx",
+    "udp_zero_csum6_tx": "udp6zerocsumtx",
+}
+"""Options whose JSON name differs from their name on the command line."""
 _NEGATED: Final = frozenset({"learning"})
-"""Options that are on unless `no` stands before them."""
+"""Options that are on unless `no` precedes them."""
 
 
 def kinds_of_links(text: str) -> frozenset[str]:
@@ -85,7 +88,7 @@ def _link_step(name: str, kind: _Kind, data: Mapping[str, Any]) -> Step:
     options = list(_options(kind, data))
     words = [] if "external" in options else [kind.words]
     if name == "vxlan":
-        words.append("dstport 8472")  # without it ip warns, and takes a port of its own
+        words.append("dstport 8472")  # without it, ip warns and picks its own port
     below = f"link {_PARENT} " if kind.above else ""
     made = " ".join(filter(None, [f"type {name}", *words, *options]))
     lines = [f"link add {below}name {_NAME} {made}", f"link set {_NAME} up"]
@@ -97,7 +100,7 @@ def _link_step(name: str, kind: _Kind, data: Mapping[str, Any]) -> Step:
 
 def _options(kind: _Kind, data: Mapping[str, Any]) -> Iterator[str]:
     for name in kind.flags:
-        word = _WORDS.get(name, name)
+        word = _OPTION_NAMES.get(name, name)
         if name in _NEGATED:
             if data.get(name) is False and not data.get("external"):
                 yield f"no{word}"
@@ -105,21 +108,21 @@ def _options(kind: _Kind, data: Mapping[str, Any]) -> Iterator[str]:
             yield word
     for name in kind.options:
         value = data.get(name)
-        if isinstance(value, (str, int)) and value not in _USUAL.get(name, ()):
+        if isinstance(value, (str, int)) and value not in _DEFAULTS.get(name, ()):
             yield f"{name} {value}"
 
 
-_USUAL: Final[Mapping[str, tuple[object, ...]]] = {
+_DEFAULTS: Final[Mapping[str, tuple[object, ...]]] = {
     "vlan_filtering": (0,), "stp_state": (0,), "vlan_protocol": ("802.1Q",),
     "protocol": ("802.1Q",), "xmit_hash_policy": ("layer2",),
 }  # fmt: skip
-"""Values that need no word."""
+"""Default values, which need no argument."""
 
 
 def _batch(name: str, lines: list[str], *family: str) -> Step:
     """Return a step of several commands of `ip`, in a network namespace of its own.
 
-    So nothing is in the way: the modules of some links make one as they are loaded.
+    The namespace avoids conflicts: some modules create a link when they are loaded.
     """
     command = ("unshare", "--net", "ip", *family, "-batch", "-")
     return Step(name=name, command=command, text="\n".join([*lines, ""]))
@@ -137,7 +140,7 @@ _SELECTORS: Final[Mapping[str, str]] = {
     "uid_start": "uidrange 0-1",
     "suppress_prefixlen": "suppress_prefixlength 0",
 }
-"""By which a rule selects, and one of the kind. Those by address need nothing of a kernel."""
+"""Each selector of a rule, with an example. Address selectors need no kernel feature."""
 
 
 def rule_steps(text: str, family: int) -> tuple[Step, ...]:
@@ -156,7 +159,7 @@ def rule_steps(text: str, family: int) -> tuple[Step, ...]:
 
 
 def _objects(text: str) -> Iterator[Mapping[str, Any]]:
-    """Return the objects of a JSON list; none if it is no such list."""
+    """Yield the objects of a JSON list; nothing if the text is not such a list."""
     try:
         found = json.loads(text or "[]")
     except (ValueError, RecursionError):

@@ -12,7 +12,7 @@ from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
 from trialboot.core.words import Risk
 
 _ENFORCED: Final = ("MODULE_SIG_FORCE", "y")
-# Every module that a CPU feature asks for answers to the CPU's one alias: it is no driver's.
+# All modules for CPU features match the CPU's one alias, so it identifies no driver.
 _CPU: Final = "cpu:"
 
 
@@ -36,14 +36,14 @@ def _gone(
 ) -> list[Change]:
     there = {*after.modules.names, *after.modules.builtin}
     carrying = carriers(loaded, () if isinstance(interfaces, Unknown) else interfaces)
-    answers = _answers(after.modules.drivers)
+    answers = _modules_by_alias(after.modules.drivers)
     missing = [module for module in loaded if module.name not in there]
     merged_into = {module.name for module in missing if MERGED.get(module.name) in there}
     libraries = _libraries(missing, there | merged_into)
     rows = []
     for module in missing:
         merged = MERGED.get(module.name)
-        others = _others(module, answers)
+        others = _replacements(module, answers)
         instead = others or ((merged,) if merged in there else ())
         if instead:
             after_it = f"is {' or '.join(map(str, instead))} now"
@@ -64,8 +64,8 @@ def _gone(
     return sorted(rows, key=lambda row: (row.risk is not Risk.DANGER, not row.why))
 
 
-def _others(module: Module, answers: Mapping[str, tuple[str, ...]]) -> tuple[str, ...]:
-    """Return the modules that answer to another one's name, or to each of its protocols."""
+def _replacements(module: Module, answers: Mapping[str, tuple[str, ...]]) -> tuple[str, ...]:
+    """Return the other modules that match this module's name, or each of its protocols."""
     for asked in ((module.name,), module.protocols):
         # depmod's list may still name a module whose file is gone.
         found = [{*answers.get(alias, ())} - {module.name} for alias in asked]
@@ -75,10 +75,10 @@ def _others(module: Module, answers: Mapping[str, tuple[str, ...]]) -> tuple[str
 
 
 def _libraries(missing: list[Module], there: set[str]) -> set[str]:
-    """Return the missing modules that only such modules use as are there, or need them no more.
+    """Return the missing modules whose users all exist in the next kernel or are obsolete too.
 
-    Libraries are merged and split from one kernel to the next (t10_pi, libcrc32c), and a module
-    brings what it still needs.
+    Libraries are merged and split from one kernel to the next (t10_pi, libcrc32c), and each module
+    pulls in the libraries that it still needs.
     """
     found: set[str] = set()
     for _ in missing:  # one library may use another
@@ -90,8 +90,8 @@ def _libraries(missing: list[Module], there: set[str]) -> set[str]:
     return found
 
 
-def _answers(drivers: tuple[Driver, ...] | Unknown) -> Mapping[str, tuple[str, ...]]:
-    """Map each alias to the modules that answer to it; libkmod also looks up module names."""
+def _modules_by_alias(drivers: tuple[Driver, ...] | Unknown) -> Mapping[str, tuple[str, ...]]:
+    """Map each alias to the modules that match it; libkmod also looks up module names."""
     if isinstance(drivers, Unknown):
         return {}
     return {driver.alias: driver.modules for driver in drivers}
@@ -154,16 +154,16 @@ def _signature(old: ModuleFile | None, new: ModuleFile, *, forced: bool) -> Iter
 
 
 def driver_changes(before: BootDetail, after: BootDetail, taken: Snapshot) -> Iterator[Change]:
-    """Find the devices whose loaded driver does not answer to them in the next kernel.
+    """Find the devices whose loaded driver does not match them in the next kernel.
 
     A built-in driver has no alias before Linux 6.17, so a driver that the next kernel has built in
-    is taken to answer to its device.
+    is assumed to match its device.
     """
     if isinstance(taken.modules, Unknown):
         return
     loaded = {module.name for module in taken.modules}
     builtin = set(after.modules.builtin)
-    old, new = _answers(before.modules.drivers), _answers(after.modules.drivers)
+    old, new = _modules_by_alias(before.modules.drivers), _modules_by_alias(after.modules.drivers)
     for alias in sorted({*old} & {*new}):
         driving = [name for name in old[alias] if name in loaded]
         lost = [name for name in driving if name not in new[alias] and name not in builtin]
@@ -178,7 +178,7 @@ def driver_changes(before: BootDetail, after: BootDetail, taken: Snapshot) -> It
 
 
 def dkms_changes(before: BootDetail, after: BootDetail, taken: Snapshot) -> Iterator[Change]:
-    """Yield the module packages that dkms has not built for the next kernel, or as others."""
+    """Yield the dkms packages that are not built for the next kernel, or in another version."""
     old, new = before.boot_set.release, after.boot_set.release
     if isinstance(taken.dkms, Unknown):
         return

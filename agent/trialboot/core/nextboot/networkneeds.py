@@ -1,4 +1,4 @@
-"""Decides what a rehearsal makes again of a node's network, from what the node's tools saved."""
+"""Decides which parts of a node's network a rehearsal recreates, from its tools' saved output."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Final, TypeAlias
@@ -26,11 +26,11 @@ _FAMILIES: Final[Mapping[str, str]] = {"iptables-nft": "ip", "ip6tables-nft": "i
 
 
 Saved: TypeAlias = Mapping[str, str | Unknown]
-"""What each tool says of this node's network: by its name, `LINKS` or one of `RULES`."""
+"""Each tool's output for this node's network, by tool name, `LINKS` or a key of `RULES`."""
 
 
 def steps_of(saved: Saved) -> tuple[Step, ...]:
-    """Return a step for each kind of thing in what was saved."""
+    """Return a step for each kind of link, rule, set and service in the saved output."""
     texts = _known(saved)
     way = choose_way(kinds_of_links(texts.get(LINKS, "")), texts)
     return (
@@ -50,7 +50,7 @@ def _known(saved: Saved) -> dict[str, str]:
 
 
 def _rule_sets(texts: Mapping[str, str]) -> Iterator[Step]:
-    """Return the steps for rule sets. All are in one namespace: the rules name the sets."""
+    """Return the steps for rule sets. They share a namespace, because rules refer to sets."""
     sets = texts.get(IPSET, "")
     for kind, text in sets_by_type(sets).items():
         yield Step(name=f"ipset of type {kind}", command=("ipset", "restore"), text=text)
@@ -64,7 +64,7 @@ def _rule_sets(texts: Mapping[str, str]) -> Iterator[Step]:
         yield Step(name=f"IPVS by {scheduler}", command=_IPVS_RESTORE, text=text)
 
 
-# A server's address is only taken where a link is up.
+# A server's address is accepted only if a link is up.
 _IPVS_RESTORE: Final = ("sh", "-c", "ip link set lo up ; exec ipvsadm --restore")
 
 
@@ -78,33 +78,33 @@ def own_tables(listed: str, saved: Saved) -> tuple[tuple[str, str], ...]:
         if line.startswith("*")
     }
     rows = (line.split() for line in listed.splitlines())
-    tables = [(row[1], row[2]) for row in rows if row[:1] == ["table"] and len(row) > _NAME]
+    tables = [(row[1], row[2]) for row in rows if row[:1] == ["table"] and len(row) > _NAME_COLUMN]
     return tuple(table for table in tables if table not in others)
 
 
 def modules_of(loaded: str, own: Iterable[str] = ()) -> tuple[str, ...]:
     """Return the modules to load, of those in /proc/modules that the network uses.
 
-    A module that only others of them use is left out: those bring it, where they still need it.
-    `own` are modules that were built on this host.
+    A module that another of these uses is left out, because that one loads it if it still needs
+    it. `own` are modules that were built on this host.
     """
     rows = [line.split() for line in loaded.splitlines()]
-    users = {row[0]: row[3].strip(",-").split(",") for row in rows if len(row) > _USERS}
+    users = {row[0]: row[3].strip(",-").split(",") for row in rows if len(row) > _USERS_COLUMN}
     wanted = {name for name in users if is_of_networks(name)} | (set(own) & users.keys())
     top = {name for name in wanted if not wanted.intersection(users[name])}
     return tuple(sorted({MERGED.get(name, name) for name in top}))
 
 
-_NAME: Final = 2
+_NAME_COLUMN: Final = 2
 """The column of `nft list tables` with the name."""
-_USERS: Final = 3
-"""The column of /proc/modules with the modules that use one."""
+_USERS_COLUMN: Final = 3
+"""The column of /proc/modules with a module's users."""
 
 
 def own_modules(dependencies: str) -> dict[str, str]:
     """Return the modules of a modules.dep that did not come with the kernel: name -> path.
 
-    DKMS and others put them beside the kernel's own folder.
+    DKMS and others install them outside the `kernel/` folder.
     """
     paths = (line.partition(":")[0] for line in dependencies.splitlines())
     return {name_of_module(path): path for path in paths if not path.startswith("kernel/")}

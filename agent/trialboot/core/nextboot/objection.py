@@ -1,4 +1,4 @@
-"""Tells which changes are a reason to refuse a boot set, whatever they are compared with."""
+"""Decides which changes are objections to a boot set, whatever it is compared with."""
 
 from typing import Final
 
@@ -9,15 +9,15 @@ _COMPILED_HERE: Final = (
     "the CNI compiles it on this node, and it may come out otherwise for that kernel"
 )
 
-_STARTS_NOTHING: Final = frozenset(
+_UNBOOTABLE: Final = frozenset(
     {Kind.KERNEL_UNSIGNED, Kind.GRUB_MISFIT, Kind.LOADER_DAMAGED, Kind.LOADER_REVOKED}
 )
 
 
 def objection_of(row: Change) -> str:
-    """Return why a boot set is not tried for this row; empty if the row is no reason."""
+    """Return the objection that a change raises; empty if it raises none."""
     match row.kind:
-        case kind if kind in _STARTS_NOTHING and row.risk is Risk.DANGER:
+        case kind if kind in _UNBOOTABLE and row.risk is Risk.DANGER:
             return f"{row.subject} is {row.after}: {row.why}"
         case Kind.INITRD_LEFT_OUT:
             return (

@@ -1,4 +1,4 @@
-"""Describes a pod's way to a Service on another node, as a rehearsal lays it in one machine.
+"""Describes the path from a pod to a Service on another node, as rehearsed in one guest.
 
 The pod's node rewrites the destination (DNAT) and the source (MASQUERADE), and sends the packets
 over an overlay of the same kind as the real node's.
@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 from trialboot.core.nextboot.guest import Step
 
 POD: Final = "/pod"
-"""The program that lays the way and sends the packets, in the guest."""
+"""The program in the guest that sets up the path and sends the packets."""
 SERVICE: Final = "10.3.0.1"
 SERVICE_PORT: Final = 80
 SERVER_PORT: Final = 8080
@@ -35,7 +35,7 @@ class PodWay(NamedTuple):
     overlay: str
     """`vxlan`, `geneve`, `ipip`; or `none`: the nodes have routes to one another."""
     tool: str
-    """What makes the rules: `iptables-nft`, `iptables-legacy` or `nft`."""
+    """The tool that creates the rules: `iptables-nft`, `iptables-legacy` or `nft`."""
 
     @property
     def ends(self) -> tuple[str, str]:
@@ -44,21 +44,21 @@ class PodWay(NamedTuple):
 
 
 def choose_way(kinds: Collection[str], texts: Mapping[str, str]) -> PodWay | None:
-    """Return the way of a node with these kinds of links; None if no saved rule has a Service."""
+    """Return the path for a node with these kinds of links; None if no saved rule does DNAT."""
     overlay = next((kind for kind in _OVERLAYS if kind in kinds), "none")
-    for tool, words in _LEADS.items():
+    for tool, words in _DNAT_MARKERS.items():
         if words in texts.get(tool, ""):
             return PodWay(overlay, tool)
     return None
 
 
 def step_of(way: PodWay) -> Step:
-    """Return the step that sends packets this way."""
+    """Return the step that sends packets along this path."""
     over = f" over {way.overlay}" if way.overlay in _OVERLAYS else ""
     return Step(name=f"packets of a pod to a Service{over}, by {way.tool}", command=(POD, *way))
 
 
-_LEADS: Final[Mapping[str, str]] = {
+_DNAT_MARKERS: Final[Mapping[str, str]] = {
     "iptables-nft": "-j DNAT", "iptables-legacy": "-j DNAT", "nft": " dnat to ",
 }  # fmt: skip
 
@@ -85,7 +85,7 @@ def commands_of_node(way: PodWay, number: int) -> list[str]:
 
 
 def commands_of_service(way: PodWay) -> tuple[tuple[str, ...], ...]:
-    """Return the commands that make the Service on the pod's node."""
+    """Return the commands that create the Service on the pod's node."""
     server = f"{way.ends[1]}:{SERVER_PORT}"
     if way.tool == "nft":
         return (("nft", _NFT.format(service=SERVICE, port=SERVICE_PORT, server=server)),)

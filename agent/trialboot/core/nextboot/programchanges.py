@@ -1,4 +1,4 @@
-"""Says what the next boot changes before any kernel runs. No trial can cover that."""
+"""Lists what the next boot changes before any kernel runs. No trial can cover that."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -20,22 +20,22 @@ _NO_WAY_BACK: Final = "the known-good needs it too"
 def program_changes(then: BootPrograms | Unknown, now: BootPrograms | Unknown) -> Iterator[Change]:
     """Compare what started before this boot's kernel with what is on disk now.
 
-    What has not changed since has proven itself by this boot.
+    This boot has proven every program that has not changed since.
     """
     if isinstance(now, Unknown) or then == now:
         return
     before = {} if isinstance(then, Unknown) else {each.place: each for each in then.programs}
     broken = [*_gone(then, now), *_damaged(now), *_revoked(now), *_misfits(then, now)]
     yield from broken
-    told = {row.subject for row in broken}
+    reported = {row.subject for row in broken}
     for program in now.programs:
         old, name = before.get(program.place), _name_of(program)
-        if old and old.content != program.content and name not in told:
+        if old and old.content != program.content and name not in reported:
             yield _replaced(old, program)
 
 
 def kernel_refused(kernels: SignedKernels | None, release: str) -> Iterator[Change]:
-    """Yield a danger if the next kernel has no signature, unless nobody asks for one (None)."""
+    """Yield a danger if the next kernel has no signature, unless none is required (None)."""
     if kernels and kernels.running and not kernels.following:
         why = "Secure Boot does not start it: install the signed package of this kernel"
         what = (f"image of {release}", "signed", "not signed")
@@ -43,29 +43,29 @@ def kernel_refused(kernels: SignedKernels | None, release: str) -> Iterator[Chan
 
 
 def _name_of(program: BootProgram) -> str:
-    """Return a disk as the place of its GRUB, and a file by its path."""
+    """Return a program's display name: `GRUB on DISK`, or the path of its file."""
     return f"GRUB on {program.place}" if program.is_on_disk else program.place
 
 
 def _replaced(old: BootProgram, new: BootProgram) -> Change:
     versions = (old.version, new.version)
-    is_told = all(versions) and old.version != new.version
+    has_versions = all(versions) and old.version != new.version
     why = "it starts before any trial: trialboot cannot take it back"
-    what = versions if is_told else ("as before", "replaced")
+    what = versions if has_versions else ("as before", "replaced")
     return change(Kind.LOADER_REPLACED, _name_of(new), *what, why=why)
 
 
 def _gone(then: BootPrograms | Unknown, now: BootPrograms) -> Iterator[Change]:
     """Yield each GRUB that is gone: a boot sector was overwritten, or a file removed.
 
-    Where no file is left, the ESP may only be unmounted; without GRUB's modules a host may have
-    another boot loader now.
+    If no file is left, the ESP may only be unmounted. If GRUB's modules are gone, the host may
+    have switched to another boot loader.
     """
     if isinstance(then, Unknown) or (then.modules and not now.modules):
         return
     left = {program.place for program in now.programs}
     for program in then.programs:
-        # What started the others is still there, or it is not known what starts now.
+        # A missing file counts only if the first program remains: otherwise the chain is unknown.
         is_certain = not left if program.is_on_disk else then.programs[0].place in left
         if program.place not in left and (is_certain or program.is_on_disk):
             why = f"{_NO_WAY_BACK}: run «{_installer(program, now.modules)}»"
@@ -82,7 +82,7 @@ def _damaged(now: BootPrograms) -> Iterator[Change]:
 
 
 def _revoked(now: BootPrograms) -> Iterator[Change]:
-    """Yield each program that shim will refuse, by the level that counts when it starts."""
+    """Yield each program that shim will refuse, by the level that applies when it starts."""
     if not now.is_verified:
         return
     level = now.revoked
@@ -101,9 +101,9 @@ def _revoked(now: BootPrograms) -> Iterator[Change]:
 
 
 def _misfits(then: BootPrograms | Unknown, now: BootPrograms) -> Iterator[Change]:
-    """Yield each GRUB of another build than its modules: most such pairs start no menu.
+    """Yield each GRUB from a different build than its modules: most such pairs show no menu.
 
-    Which disk a BIOS starts is not known: it is only certain if no GRUB fits.
+    It is unknown which disk a BIOS starts, so failure is certain only if no GRUB matches.
     """
     modules = now.modules
     if modules is None:
@@ -130,12 +130,12 @@ def _fits(program: BootProgram, modules: GrubModules, then: BootPrograms | Unkno
     had_it = any(old.content == program.content for old in then.programs)
     has_same_modules = then.modules.content == modules.content
     is_proven = had_it and has_same_modules
-    # Without the image that came with the modules, only a GRUB that stayed behind is certain.
+    # Without the modules' own image, a mismatch is certain only for an unchanged GRUB.
     return is_proven if modules.build else is_proven or not had_it
 
 
 def _installer(program: BootProgram, modules: GrubModules | None) -> str:
-    """Return the command that installs GRUB anew: some distributions call it grub2-install."""
+    """Return the command that reinstalls GRUB: some distributions call it grub2-install."""
     is_grub2 = modules is not None and modules.folder.startswith("/boot/grub2/")
     name = "grub2-install" if is_grub2 else "grub-install"
     return f"{name} {program.place}" if program.is_on_disk else name

@@ -1,7 +1,8 @@
-"""Judges a rehearsal: what the next kernel refuses, and the running one takes.
+"""Judges a rehearsal: what the next kernel refuses although the running one accepts it.
 
-A kernel that does all is asked once. If it refuses something, it is asked again, and the running
-kernel too, in the same machine: what that one refuses as well was not lost.
+A kernel that passes everything is booted once. If it refuses something, it is booted again, and so
+is the running kernel, in the same virtual machine. Anything that both kernels refuse is not a
+loss.
 """
 
 import re
@@ -25,21 +26,21 @@ _NOT_PROVEN: Final = "refused, but not twice, or by the running kernel, too"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LostProgram:
-    """A program of the CNI that the next kernel refuses, and the running one takes."""
+    """A program of the CNI that the next kernel refuses and the running one accepts."""
 
     STORED_AS: ClassVar[str] = "Refused"
 
     name: str
     program: str
     why: str
-    """The error, and the verifier's last words."""
+    """The error, and the verifier's last line."""
     shipped: bool
     """It comes from the CNI's image. If not, the CNI compiles it on this node, for each kernel."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Lost:
-    """Something else of this node's network that only the running kernel can do."""
+    """Another feature of this node's network that only the running kernel supports."""
 
     name: str
     why: str
@@ -47,35 +48,35 @@ class Lost:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rehearsal:
-    """What is remembered of a rehearsal."""
+    """The stored result of a rehearsal."""
 
     fingerprint: Fingerprint
-    """Of the boot set whose kernel was tried."""
+    """The boot set whose kernel was tried."""
     release: str
     programs: str
     """`Manifest.seen` of the CNI's programs that it was tried with."""
     at: Timestamp
     taken: int = 0
-    """So many objects of the CNI were loaded whole."""
+    """The number of CNI objects that loaded completely."""
     untried: str = ""
-    """Which of them could not be tried, and why."""
+    """Which objects could not be tried, and why."""
     steps: int = 0
-    """So many other things were made again."""
+    """The number of steps that succeeded."""
     unmade: tuple[str, ...] = ()
-    """Those that could not be: the running kernel cannot do them in that machine either."""
+    """The steps and modules that failed, but not twice, or under the running kernel too."""
     refused: tuple[LostProgram, ...] = ()
     lost: tuple[Lost, ...] = ()
     initrd: str = ""
-    """Why the boot set's own initrd cannot work, in the words of its kernel."""
+    """Why the boot set's own initrd cannot work, as its kernel reports it."""
     finds_root: bool = False
-    """The initrd has found a root like that of this host, and started a program there."""
+    """The initrd found a root like this host's, and started a program there."""
     unknown: str = ""
     """Why the kernel gave no answer; empty if it did."""
     seconds: float = 0.0
 
 
 def is_clean(manifest: Manifest | None, report: Report) -> bool:
-    """Return whether a kernel did all that it was asked: then no other guest is needed."""
+    """Return whether a kernel passed everything, in which case no other guest is needed."""
     refused = [each for each in refusals(manifest, report.test) if not each.doubt]
     return not (refused or failed(report.modules) or failed(report.steps))
 
@@ -90,9 +91,9 @@ def shown_by(
     again: Report | Unknown = _NOT_NEEDED,
     control: Report | Unknown = _NOT_NEEDED,
 ) -> Rehearsal:
-    """Return the rehearsal with what its guests have shown.
+    """Return the rehearsal with the results of its guests.
 
-    `again` is of the same kernel, `control` of the running one: asked only after a refusal.
+    `again` is from the same kernel, `control` from the running one. Both run only after a refusal.
     """
     found = replace(
         found,
@@ -118,7 +119,7 @@ def shown_by(
 
 
 def _untried(manifest: Manifest | None, report: Report, proven: Collection[str] = ()) -> str:
-    """Return which objects are neither taken nor refused for sure, and why.
+    """Return which objects are neither accepted nor certainly refused, and why.
 
     `proven` names those whose refusal is proven.
     """
@@ -134,12 +135,12 @@ def _untried(manifest: Manifest | None, report: Report, proven: Collection[str] 
 def _refused_twice(
     manifest: Manifest | None, first: Report, again: Report, control: Report
 ) -> Iterator[LostProgram]:
-    """Yield what a kernel refuses in both guests, and the running one takes."""
-    taken = {each.digest for each in control.test.objects if isinstance(each.result, Accepted)}
+    """Yield the programs that a kernel refuses in both guests and the running one accepts."""
+    accepted = {each.digest for each in control.test.objects if isinstance(each.result, Accepted)}
     twice = {(each.digest, each.program) for each in refusals(manifest, again.test)}
     shipped = {kept.digest for kept in manifest.objects if kept.shipped} if manifest else set()
     for each in refusals(manifest, first.test):
-        if not each.doubt and (each.digest, each.program) in twice and each.digest in taken:
+        if not each.doubt and (each.digest, each.program) in twice and each.digest in accepted:
             yield LostProgram(
                 name=each.name,
                 program=each.program,
@@ -149,7 +150,7 @@ def _refused_twice(
 
 
 def _lost(first: Report, again: Report, control: Report) -> Iterator[Lost]:
-    """Yield the same of modules and steps."""
+    """Yield the modules and steps that fail in both guests but not under the running kernel."""
     parts = (
         (first.modules, again.modules, control.modules),
         (first.steps, again.steps, control.steps),
@@ -166,8 +167,8 @@ def _lost(first: Report, again: Report, control: Report) -> Iterator[Lost]:
 def rows_of(rehearsal: Rehearsal, *, proven: str = "") -> tuple[Change, ...]:
     """Return what a rehearsal adds to the changes of the next boot.
 
-    `proven` names a node that is like this one and whose network the same boot set has kept. Then
-    what the CNI compiles on the node itself came out otherwise there.
+    `proven` names a node like this one whose network works with the same boot set. In that case
+    the programs that the CNI compiles locally must have compiled differently there.
     """
     rows = [_row(Kind.REHEARSAL_INITRD, "initrd", rehearsal.initrd)] if rehearsal.initrd else []
     for each in rehearsal.refused:
@@ -186,7 +187,7 @@ def _row(kind: Kind, subject: str, why: str) -> Change:
 
 
 def sentence_of(rehearsal: Rehearsal) -> str:
-    """Return what a rehearsal has shown, in a sentence, or why it has shown nothing."""
+    """Return a sentence with the result of a rehearsal, or with why it has none."""
     if rehearsal.unknown:
         return f"Not rehearsed: {rehearsal.unknown}."
     parts = [
@@ -207,24 +208,24 @@ def sentence_of(rehearsal: Rehearsal) -> str:
 
 # --- when it is due -----------------------------------------------------------------------------
 
-_TRY_AGAIN: Final = 3600.0
+_RETRY_SECONDS: Final = 3600.0
 """Seconds after which a kernel that gave no answer is asked again."""
 
 
 def is_due(known: Rehearsal | None, programs: str, now: Timestamp) -> bool:
-    """Return whether the next kernel has to be asked; `known` is of the same boot set."""
+    """Return whether a rehearsal is due; `known` is the last one of the same boot set."""
     if known is None or known.programs != programs:
         return True
     age = seconds_since(known.at, now)  # below 0: the clock was ahead then
-    return bool(known.unknown) and not 0 <= age < _TRY_AGAIN
+    return bool(known.unknown) and not 0 <= age < _RETRY_SECONDS
 
 
-_LEAST_MEMORY: Final = 2048
-"""MiB that must be available: the kubelet evicts pods by what is left."""
-_LEAST_ROOM: Final = 1 << 30
-"""A machine takes some hundred MiB of the disk, and other programs write there meanwhile."""
-_MOST_PRESSURE: Final = 10.0
-"""Percent of the last minute in which some program had to wait."""
+_MIN_MEMORY: Final = 2048
+"""The memory that must be available, in MiB: the kubelet evicts pods when it runs low."""
+_MIN_FREE_BYTES: Final = 1 << 30
+"""The disk space that must be free: a guest uses some hundred MiB, and others write there too."""
+_MAX_PRESSURE: Final = 10.0
+"""The pressure limit: the percentage of the last minute in which some task was stalled."""
 
 _AVAILABLE: Final = regex(r"^MemAvailable: +(\d+) kB$", re.MULTILINE)
 _SOME: Final = regex(r"^some .*avg60=(\d+\.\d+)", re.MULTILINE)
@@ -233,23 +234,23 @@ _SOME: Final = regex(r"^some .*avg60=(\d+\.\d+)", re.MULTILINE)
 def why_wait(meminfo: str, pressure: Mapping[str, str], room: int) -> str:
     """Return why a rehearsal has to wait; empty if it can begin.
 
-    `pressure` has the texts of /proc/pressure by name; a kernel without them feels none. `room` is
-    what is free where the machine is made, in bytes.
+    `pressure` has the contents of /proc/pressure by name; it is empty if the kernel has none.
+    `room` is the free space for the guest's files, in bytes.
     """
     available = _AVAILABLE.search(meminfo)
-    if not available or int(available[1]) >> 10 < _LEAST_MEMORY:
-        return f"less than {_LEAST_MEMORY >> 10} GiB of memory are available"
-    if room < _LEAST_ROOM:
+    if not available or int(available[1]) >> 10 < _MIN_MEMORY:
+        return f"less than {_MIN_MEMORY >> 10} GiB of memory are available"
+    if room < _MIN_FREE_BYTES:
         return "less than 1 GiB of the disk is free"
     for name, text in pressure.items():
         some = _SOME.search(text)
-        if some and float(some[1]) > _MOST_PRESSURE:
+        if some and float(some[1]) > _MAX_PRESSURE:
             return f"programs wait for {name} ({some[1]} % of the last minute)"
     return ""
 
 
 def remembered(known: Rehearsal | None, found: Rehearsal) -> Rehearsal:
-    """Return what is stored after a rehearsal: what was refused stays so until an answer."""
+    """Return the result to store: a refusal is kept until a later rehearsal gives an answer."""
     if known is None or known.fingerprint != found.fingerprint or not found.unknown:
         return found
     if not (known.refused or known.initrd):
@@ -258,6 +259,6 @@ def remembered(known: Rehearsal | None, found: Rehearsal) -> Rehearsal:
 
 
 def has_taken_all(rehearsal: Rehearsal) -> bool:
-    """Return whether a kernel has taken all programs of the CNI, and can use its initrd."""
+    """Return whether a kernel accepted all programs of the CNI, and can use its initrd."""
     doubts = rehearsal.refused or rehearsal.initrd or rehearsal.unknown or rehearsal.untried
     return bool(rehearsal.programs and rehearsal.taken and not doubts)

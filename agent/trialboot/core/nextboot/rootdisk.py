@@ -1,4 +1,4 @@
-"""Decides on the disk with which a rehearsal sees whether an initrd finds the root file system."""
+"""Chooses the disk with which a rehearsal tests whether an initrd finds the root file system."""
 
 from collections.abc import Mapping
 from types import MappingProxyType
@@ -20,14 +20,14 @@ CONTROLLERS: Final = MappingProxyType(
 )
 """Driver of a disk -> the devices that QEMU has for it."""
 _FILE_SYSTEM: Final = "ext4"
-"""mke2fs fills a disk with files without a mount; the tools of the others do not."""
+"""mke2fs can populate a disk without mounting it; the tools of other file systems cannot."""
 _NAMES: Final = (("UUID", "ID_FS_UUID"), ("LABEL", "ID_FS_LABEL"))
-"""Words of `root=` -> the property in which udev keeps the same."""
+"""Prefix in `root=` -> the udev property with the same value."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RootDisk:
-    """A disk like that of this host's root: with the same names, on a controller of its kind."""
+    """A disk like this host's root disk: same UUID and label, same kind of controller."""
 
     root: str
     """As `root=` names it on the command line."""
@@ -40,10 +40,10 @@ class RootDisk:
 def root_disk(
     command_line: str, udev: Mapping[str, str], drivers: frozenset[str]
 ) -> RootDisk | Unknown:
-    """Return the disk for a boot with this command line; Unknown if there can be none like it.
+    """Return the disk for a boot with this command line; Unknown if it cannot be emulated.
 
-    `udev` has the properties of the mounted root, and `drivers` are those of its disks. An initrd
-    may hold the drivers of its own host alone: any other disk would prove nothing.
+    `udev` has the properties of the mounted root, and `drivers` are the drivers of its disks. An
+    initrd may contain only its own host's drivers, so any other disk would prove nothing.
     """
     root = word_of(command_line, "root")
     if isinstance(root, Unknown):

@@ -15,37 +15,37 @@ Chains: TypeAlias = Mapping[str, Sequence[str]]
 
 _WORD: Final = regex(r'"(?:[^"\\]|\\.)*"|[^\s"]+')
 _VALUE: Final = regex(r'(?!-|ip6$|icmpv6$|l[34]proto$).*[\d"]|.*[/:@].*')
-"""Words that say which one, and not of what kind: addresses, ports, marks, names with a number."""
+"""Matches values, as opposed to keywords: addresses, ports, marks, names with a number."""
 _NAMES: Final = frozenset({"--comment", "--name", "--match-set", "--log-prefix", "comment"})
-"""What follows them is a name, also without a number."""
-_LONGEST: Final = 4096
-"""Letters of a rule that tell its kind: a set in a rule may have thousands of members."""
+"""The word after one of these is a name, even without a number."""
+_MAX_KIND_LENGTH: Final = 4096
+"""The characters of a rule that determine its kind: a set in it may have thousands of members."""
 
 
 def one_of_each(chains: Chains, fixed: Iterable[str]) -> dict[str, list[str]]:
     """Return the chains that differ in kind, each with one rule of each kind.
 
-    The `fixed` ones all stay: the kernel calls them. A rule that led to a chain that is gone leads
-    to the one that stands for it. Chains never lead back to themselves: no kernel takes that.
+    All `fixed` chains are kept, because the kernel calls them. A jump to a dropped chain is
+    redirected to the chain that replaces it. Chains never form a loop: no kernel accepts that.
     """
     kept: dict[str, list[str]] = {}
-    stands: dict[str, str] = {}
+    stand_ins: dict[str, str] = {}
     by_kind: dict[tuple[str, frozenset[str]], str] = {}
     staying = frozenset(fixed)
 
     def stand_in(name: str) -> str:
-        """Return the chain that stands for this one."""
-        if name not in stands:
-            stands[name] = name
+        """Return the chain that represents this one."""
+        if name not in stand_ins:
+            stand_ins[name] = name
             rules: dict[str, str] = {}
             for rule in chains[name]:
                 kind, written = _read(rule, chains, stand_in)
                 rules.setdefault(kind, written)
             own_name = name if name in staying else ""
-            stands[name] = by_kind.setdefault((own_name, frozenset(rules)), name)
-            if stands[name] == name:
+            stand_ins[name] = by_kind.setdefault((own_name, frozenset(rules)), name)
+            if stand_ins[name] == name:
                 kept[name] = list(rules.values())
-        return stands[name]
+        return stand_ins[name]
 
     for name in chains:
         stand_in(name)
@@ -53,44 +53,44 @@ def one_of_each(chains: Chains, fixed: Iterable[str]) -> dict[str, list[str]]:
 
 
 def _read(rule: str, chains: Chains, stand_in: Callable[[str], str]) -> tuple[str, str]:
-    """Return the kind of a rule, and the rule with the chains that are left.
+    """Return the kind of a rule, and the rule with its jumps redirected to kept chains.
 
-    In braces the same word counts once: how many members a set has is no kind.
+    Inside braces, repeated words count once: the size of a set is not part of the kind.
     """
     kind, written, before = [], [], ""
     inside: set[str] | None = None
     for word in _WORD.findall(rule):
         name = word.rstrip(",")
-        said = "#" if before in _NAMES or _VALUE.match(word) else name
-        if name in chains and before in _LEADING:
-            said = stand_in(name)
-            written.append(said + word[len(name) :])
+        generic = "#" if before in _NAMES or _VALUE.match(word) else name
+        if name in chains and before in _JUMPS:
+            generic = stand_in(name)
+            written.append(generic + word[len(name) :])
         else:
             written.append(word)
-        if said == "{":
+        if generic == "{":
             inside = set()
-        elif said == "}":
+        elif generic == "}":
             inside = None
-        if inside is None or said not in inside:
-            kind.append(said)
+        if inside is None or generic not in inside:
+            kind.append(generic)
         if inside is not None:
-            inside.add(said)
+            inside.add(generic)
         before = word
-    return " ".join(kind)[:_LONGEST], " ".join(written)
+    return " ".join(kind)[:_MAX_KIND_LENGTH], " ".join(written)
 
 
-_LEADING: Final = frozenset({"-j", "-g", "jump", "goto"})
+_JUMPS: Final = frozenset({"-j", "-g", "jump", "goto"})
 
 
 # --- iptables ------------------------------------------------------------------------------------
 
-# What they name is on the node and not in a guest: a control group, a pinned program.
-_ELSEWHERE: Final = regex(r" --(?:path|object-pinned) ")
+# These options name something that a guest does not have: a cgroup, a pinned program.
+_NODE_ONLY: Final = regex(r" --(?:path|object-pinned) ")
 _SET: Final = regex(r" --(?:match|add|del|map)-set (\S+)")
 
 
 def tables_of_iptables(text: str, sets: frozenset[str]) -> dict[str, str]:
-    """Shorten what `iptables-save` wrote; return what restores each table.
+    """Shorten the output of `iptables-save`; return the input that restores each table.
 
     Rules that name a set are left out if it is not in `sets`.
     """
@@ -118,7 +118,7 @@ def _shorten_table(table: str, lines: list[str], sets: frozenset[str]) -> str:
             continue
         name, _, rule = line[3:].partition(" ")
         named = _SET.findall(f" {rule}")
-        if name in chains and not _ELSEWHERE.search(f" {rule}") and sets.issuperset(named):
+        if name in chains and not _NODE_ONLY.search(f" {rule}") and sets.issuperset(named):
             chains[name].append(rule)
     kept = one_of_each(chains, [name for name, policy in policies.items() if policy != "-"])
     return "\n".join([
@@ -137,14 +137,14 @@ _DEVICES: Final = (
     (regex(r'\b((?:iif|oif)(?: !=)?|device) (?:"[^"]*"|\{[^}]*\})'), r'\1 "lo"'),
     (regex(r"\bdevices = \{[^}]*\}"), 'devices = { "lo" }'),
 )
-"""These want a link of that name, and the guest has only this one."""
+"""These expressions need an existing link, and the guest has only `lo`."""
 _BASE: Final = "type "
 
 
 def tables_of_nft(text: str) -> dict[str, str]:
-    """Shorten what `nft list table` wrote; return what makes each table.
+    """Shorten the output of `nft list table`; return the input that creates each table.
 
-    Those with extensions of iptables are left out: nft cannot make them again.
+    Tables with iptables extensions are left out, because nft cannot recreate them.
     """
     return {
         f"{found[1]} {found[2]}": _shorten_nft(found[0])
@@ -182,7 +182,7 @@ def _shorten_nft(table: str) -> str:
 
 
 def _rules(block: str) -> Iterator[str]:
-    """Split the content of a chain into rules: a set in a rule may take several lines."""
+    """Split the content of a chain into rules: a set in a rule may span several lines."""
     rule, depth = "", 0
     for line in block.splitlines():
         words = _WORD.findall(line)
@@ -206,7 +206,7 @@ def _used(blocks: list[str], chains: str) -> list[str]:
 
 
 def sets_by_type(text: str) -> dict[str, str]:
-    """Return what makes the sets of `ipset save` again: by type, with one member each."""
+    """Return input that recreates the sets of `ipset save`, by type, with one member each."""
     members: dict[str, str] = {}
     created: dict[str, dict[str, str]] = {}
     for line in text.splitlines():
@@ -216,7 +216,7 @@ def sets_by_type(text: str) -> dict[str, str]:
             created.setdefault(what.partition(" ")[0], {})[name] = line
         elif verb == "add":
             members.setdefault(name, line)
-    # Sets of sets have others as members: those have to be there.
+    # Sets of sets come last, because their members must exist.
     last = sorted(created.items(), key=lambda each: each[0].startswith("list:"))
     return {
         kind: "\n".join([*sets.values(), *(members[name] for name in sets if name in members), ""])
@@ -230,7 +230,7 @@ def names_of_sets(text: str) -> frozenset[str]:
 
 
 def services_by_scheduler(text: str) -> dict[str, str]:
-    """Return what `ipvsadm` makes again: by scheduler, one service of each kind with a server."""
+    """Return input for `ipvsadm`, by scheduler: one service of each kind, with one server."""
     found: dict[str, dict[str, list[str]]] = {}
     lines: list[str] = []
     for line in text.splitlines():

@@ -9,7 +9,7 @@ from trialboot.core.words import Area
 NOTHING: Final = "The next boot changes nothing."
 NOTHING_SEEN: Final = "The next boot changes nothing that could be seen."
 """Used if a part could not be read, so that changes may be missing."""
-_MOST_NAMED: Final = 3
+_MAX_NAMES: Final = 3
 _BROKEN: Final = (Kind.GRUB_MISFIT, Kind.LOADER_DAMAGED, Kind.LOADER_REVOKED)
 
 
@@ -20,7 +20,7 @@ def counted(number: int, thing: str) -> str:
 
 def listed(names: Sequence[str]) -> str:
     """Return the first of these names: `a, b, c, …`."""
-    return ", ".join(names[:_MOST_NAMED]) + (", …" if len(names) > _MOST_NAMED else "")
+    return ", ".join(names[:_MAX_NAMES]) + (", …" if len(names) > _MAX_NAMES else "")
 
 
 def sentence(rows: Sequence[Change]) -> str:
@@ -80,7 +80,7 @@ def _warnings(of: _Rows) -> list[str]:
 
 
 def _refused_words(of: _Rows) -> str:
-    """Return what a rehearsal has shown that a trial would not survive."""
+    """Return the refusals of a rehearsal that would make a trial fail."""
     if of[Kind.REHEARSAL_INITRD]:
         return "its kernel cannot use its initrd"
     refused = [*of[Kind.REHEARSAL_REFUSED], *of[Kind.REHEARSAL_REFUSED_HERE]]

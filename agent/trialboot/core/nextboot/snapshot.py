@@ -33,7 +33,7 @@ class Snapshot:
     programs: BootPrograms | Unknown = NOT_READ
     """What starts before the kernel."""
     evidence: tuple[str, ...]
-    """What other sources say about a reboot. It decides nothing."""
+    """What other sources report about a reboot. No decision depends on it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -57,12 +57,12 @@ class BootDetail:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OtherChanges:
-    """What the next start changes apart from the boot set, as far as no snapshot shows it."""
+    """The facts outside the boot set and the snapshot that show changes of the next boot."""
 
     settings_then: tuple[Setting, ...] | Unknown = ()
     """The settings in the first snapshot of this boot."""
     stale: tuple[str, ...] | Unknown = ()
-    """Packages and files that are newer than the initrd that is built from them."""
+    """Packages and files that are newer than the initrd built from them."""
     once: str = ""
     """The entry of a one-shot that boots before the compared boot set; or empty."""
     fell_back: str = ""
