@@ -22,7 +22,7 @@ _RELEASE: Final = regex(r"[A-Za-z0-9][A-Za-z0-9.+~_-]{0,99}", re.ASCII)
 """A kernel release in the name of a Debian package. It comes from a kernel image, so it must have
 no character with a meaning in apt.conf(5), or in regex(7) once dots and plus signs are escaped."""
 _SIGNED: Final = "(-(un)?signed)?"
-"""How names of kernel packages may go on after the release: Debian's and Proxmox's."""
+"""The suffixes that Debian and Proxmox add after the release in kernel package names."""
 _PACKAGE_LISTS: Final = "/var/lib/dpkg/info"
 """One list of files for each package."""
 _PACKAGE: Final = regex(r"[a-z0-9][a-z0-9+.-]*", re.ASCII)
@@ -70,7 +70,7 @@ def _literal(name: str) -> str:
 
 
 def _owners(lists: Path, release: str) -> tuple[str, ...]:
-    """Return the packages that have the kernel or modules of a release, but not its name.
+    """Return the packages that contain a release's kernel or modules but are not named after it.
 
     Raises `OSError`.
     """

@@ -10,12 +10,12 @@ from trialboot.host.files import errors_as, write_durably
 from trialboot.host.hashes import Cache
 
 MOST: Final = 40_000
-"""Files: two kernels with all their modules and two firmware trees have half as many."""
+"""The maximum number of files: twice that of two kernels' modules and two firmware trees."""
 _CACHE: Final = "/var/lib/trialboot/content-cache.json"
 
 
 def load(host: Host) -> Cache:
-    """Return the stored hashes, or none where they cannot be read."""
+    """Return the stored hashes, or an empty cache if they cannot be read."""
     try:
         cache = json.loads(host.path(_CACHE).read_text(encoding="utf-8"))
     except (OSError, ValueError, RecursionError):

@@ -8,11 +8,11 @@ from trialboot.host.door import Host
 from trialboot.host.files import errors_as
 
 _CGROUPS: Final = ("/sys/fs/cgroup", "/sys/fs/cgroup/unified")
-"""Where the second version of control groups is, alone or beside the first."""
-_FREEZES_WITHIN: Final = 10.0
-"""Seconds."""
-_LATE: Final = 5.0
-"""Seconds for which further cards are waited for."""
+"""Where cgroup v2 is mounted: alone, or next to v1."""
+_FREEZE_SECONDS: Final = 10.0
+"""How long systemd may take to freeze, in seconds."""
+_LATE_CARD_SECONDS: Final = 5.0
+"""How long to wait for more cards to appear, in seconds."""
 
 
 def panic(host: Host) -> None:
@@ -24,8 +24,8 @@ def panic(host: Host) -> None:
 def hang(host: Host) -> None:
     """Stop all processes for good, this one last. Raises `HostError` if systemd does not stop.
 
-    Stopped first, systemd feeds the watchdog no more. Signals do not stop the first process; the
-    freezer of control groups does.
+    systemd is stopped first, so that it stops feeding the watchdog. Signals do not stop PID 1; the
+    cgroup freezer does.
     """
     root = next(
         (p for p in map(host.path, _CGROUPS) if (p / "init.scope/cgroup.freeze").exists()), None
@@ -34,7 +34,7 @@ def hang(host: Host) -> None:
         raise HostError("this kernel cannot freeze systemd's control group: no hang is made")
     first = root / "init.scope"
     _write(first / "cgroup.freeze", "1")
-    until = host.monotonic() + _FREEZES_WITHIN
+    until = host.monotonic() + _FREEZE_SECONDS
     while "frozen 1" not in host.read_text(f"/{(first / 'cgroup.events').relative_to(host.root)}"):
         if host.monotonic() > until:
             _write(first / "cgroup.freeze", "0")
@@ -47,22 +47,22 @@ def hang(host: Host) -> None:
 
 
 def has_network_card(host: Host) -> bool:
-    """Return whether there is a network card whose driver can be taken away."""
+    """Return whether there is a network card whose driver can be unbound."""
     return bool(_cards(host))
 
 
 def lose_network(host: Host) -> None:
-    """Unbind every network card from its driver, also those that appear a little later.
+    """Unbind every network card from its driver, including those that appear a little later.
 
-    Nothing but a new start brings them back, whatever manages the network.
+    Only a reboot brings them back, whatever manages the network.
     """
     done: set[Path] = set()
-    until = host.monotonic() + _LATE
+    until = host.monotonic() + _LATE_CARD_SECONDS
     while host.monotonic() < until:
         for card in set(_cards(host)) - done:
             _write((card / "driver").resolve() / "unbind", card.name)
             done.add(card)
-            until = host.monotonic() + _LATE
+            until = host.monotonic() + _LATE_CARD_SECONDS
         host.sleep(1)
 
 

@@ -1,4 +1,4 @@
-"""Writes what the packages install beside Python on a host that has no package of trialboot.
+"""Installs the non-Python files of trialboot's packages on a host that has no such package.
 
 The list of these files is stored before the first of them is written.
 """
@@ -31,7 +31,7 @@ LIST: Final = "/var/lib/trialboot/installed-files"
 REMOVE: Final = "/usr/lib/trialboot/remove-local-files"
 COMMAND: Final = "/usr/local/bin/trialboot"
 ORIGIN: Final = "/usr/lib/trialboot/installed-from"
-"""Written when all else is done. Its text is another one for each build that is installed."""
+"""Written last. Its content differs for each installed build."""
 _PACKAGED: Final = ("/usr/lib/systemd/system", "/lib/systemd/system")
 _KNOWN_TO_DPKG: Final = "/var/lib/dpkg/info/trialboot.list"
 _DNF5_VERSION: Final = ("rpm", "-q", "--queryformat", "%{VERSION}", "libdnf5-plugin-actions")
@@ -47,11 +47,11 @@ class Environment:
     python: str
     """Its interpreter, with which the units start."""
     base: str
-    """The interpreter below it, for what runs when file systems are unmounted already."""
+    """Its base interpreter, for programs that run after file systems are unmounted."""
     build: str
-    """Another text for each build of trialboot."""
+    """An identifier of this build of trialboot."""
     is_virtual: bool = True
-    """Its commands are in a folder of its own, where no shell looks."""
+    """Its commands are in its own folder, outside the shell's PATH."""
 
 
 def is_packaged(host: Host) -> bool:
@@ -62,7 +62,7 @@ def is_packaged(host: Host) -> bool:
 def has_conffiles(host: Host) -> bool:
     """Return whether dpkg remembers configuration of trialboot's package, until it is purged.
 
-    It would take one that is gone for deleted by the operator, and never bring it again.
+    dpkg would treat a missing conffile as deleted by the operator, and never reinstall it.
     """
     return host.exists(_KNOWN_TO_DPKG)
 
@@ -97,7 +97,7 @@ def is_current(host: Host, environment: Environment) -> bool | None:
 
 
 def _places(host: Host) -> Iterator[Placement]:
-    """Yield the places of which this host has what reads them."""
+    """Yield the placements for which this host has the program that reads them."""
     for place in PLACES:
         is_dnf5 = "dnf5" in place.needs
         if (not place.needs or host.exists(place.needs)) and (not is_dnf5 or _has_json_mode(host)):
@@ -130,7 +130,7 @@ def _with_python(content: bytes, environment: Environment) -> bytes:
 
 
 def read_list(host: Host) -> tuple[Digests, frozenset[str]]:
-    """Return the files and folders that earlier installations made. Raises `HostError`."""
+    """Return the files and folders that earlier installations created. Raises `HostError`."""
     if not host.exists(LIST):
         return {}, frozenset()
     listed = parse_list(host.read_text(LIST))
@@ -140,7 +140,7 @@ def read_list(host: Host) -> tuple[Digests, frozenset[str]]:
 
 
 def make_plan(host: Host, wanted: Mapping[str, bytes]) -> FileChanges:
-    """Compare the files that this host is to have with those that it has. Raises `HostError`."""
+    """Compare the files that this host is to have with the existing ones. Raises `HostError`."""
     listed, _ = read_list(host)
     present = {}
     for path in {*wanted, *listed}:
@@ -158,7 +158,7 @@ def perform(host: Host, changes: FileChanges, wanted: Mapping[str, bytes]) -> No
     listed, ours = read_list(host)
     needed = (*changes.write, *(f"{folder}/" for folder in CHECK_FOLDERS))
     folders = ours | {*_missing_folders(host, needed)}
-    with _told():
+    with _as_store_error():
         _make_folder(host.path(LIST).parent, 0o700)
         _write_list(host, format_list(both(listed, changes.listed), folders))
         for folder in sorted(folders):
@@ -174,14 +174,14 @@ def perform(host: Host, changes: FileChanges, wanted: Mapping[str, bytes]) -> No
 def finish(host: Host, changes: FileChanges, wanted: Mapping[str, bytes]) -> None:
     """Record that an installation is complete. Raises `StoreError`."""
     _, folders = read_list(host)
-    with _told():
+    with _as_store_error():
         if ORIGIN in changes.write:
             _write(host, ORIGIN, wanted[ORIGIN])
         _write_list(host, format_list(changes.listed, folders))
 
 
 @contextmanager
-def _told() -> Iterator[None]:
+def _as_store_error() -> Iterator[None]:
     try:
         yield
     except OSError as error:
@@ -191,7 +191,7 @@ def _told() -> Iterator[None]:
 
 
 def _write(host: Host, path: str, content: bytes) -> None:
-    # What begins with the name of an interpreter is run; the rest is read.
+    # Only files with a shebang are executable.
     write_durably(host.path(path), content, mode=0o755 if content.startswith(b"#!") else 0o644)
 
 
@@ -210,7 +210,7 @@ def _missing_folders(host: Host, files: Iterable[str]) -> Iterator[str]:
 
 
 def _make_folder(path: Path, mode: int) -> None:
-    """Make a folder, whatever the caller's umask is."""
+    """Create a folder with this mode, regardless of the umask."""
     if not path.exists():
         path.mkdir(parents=True)
         path.chmod(mode)

@@ -1,4 +1,4 @@
-"""Stores what the operator's programs are still to be told: one file for each event and program.
+"""Queues notifications for the operator's programs: one file for each event and program.
 
 The daemon adds files and the notify worker removes them, so neither changes what the other wrote.
 """
@@ -18,9 +18,9 @@ from trialboot.host.files import errors_as, remove_durably, write_durably
 
 FOLDER: Final = "/var/lib/trialboot/notices"
 BESIDE: Final = "/run/trialboot/notices"
-"""Used while the disk takes no file; gone with the boot."""
+"""Used while the disk cannot be written; lost on reboot."""
 MOST: Final = 256
-"""Files; beyond that the oldest are deleted."""
+"""The maximum number of files; beyond that the oldest are deleted."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,7 +34,7 @@ class Queued:
 
 
 def add(host: Host, deliveries: Iterable[Delivery]) -> None:
-    """Store deliveries behind those that wait already. Raises `StoreError`."""
+    """Append deliveries to the queue. Raises `StoreError`."""
     waiting = _paths(host)
     number = int(waiting[-1].stem) if waiting else 0
     for delivery in deliveries:
@@ -59,9 +59,9 @@ def _write(host: Host, name: str, content: bytes) -> None:
 
 
 def is_any_waiting(host: Host) -> bool:
-    """Return whether a program is still to be told of something.
+    """Return whether a notification is queued.
 
-    True if that cannot be read: then the worker says why.
+    True if the queue cannot be read, so that the worker runs and reports why.
     """
     try:
         return bool(_paths(host))
@@ -70,7 +70,7 @@ def is_any_waiting(host: Host) -> bool:
 
 
 def first(host: Host, without: Iterable[str] = ()) -> Queued | None:
-    """Return the oldest delivery, but none of these programs; None if there is no other.
+    """Return the oldest delivery that is not for a program in `without`; None if there is none.
 
     A file that cannot be read is renamed, and never deleted.
     """

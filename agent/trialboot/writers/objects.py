@@ -13,7 +13,7 @@ from trialboot.host.files import errors_as, write_durably
 
 FOLDER: Final = f"{STATE}/objects"
 MANIFEST: Final = f"{STATE}/objects.json"
-"""Which of them are kept, and what the kernel said that they were tried on: a `Manifest`."""
+"""A `Manifest`: the kept objects, and their results on the kernel that they were tried on."""
 
 
 def keep(host: Host, content: bytes) -> str:

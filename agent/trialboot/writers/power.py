@@ -1,7 +1,7 @@
 """Reboots the host, normally through logind: it respects inhibitors and the shutdown order.
 
-Before systemd 257 logind lets root past all locks, unless it is asked to check them; since then it
-stops root too, unless it is asked to skip them (org.freedesktop.login1(5)).
+Before systemd 257, logind lets root bypass all locks unless it is asked to check them; since then
+it blocks root too, unless it is asked to skip them (org.freedesktop.login1(5)).
 
 systemd itself starts a staged kernel only if the call asks for it, and ours do not. But the init
 scripts of kexec-tools may stage the newest kernel at each shutdown, and start what is staged: in
@@ -47,16 +47,16 @@ def reboot(host: Host, *, past_locks: bool = False) -> None:
         return
     try:
         host.call(*_LOGIND_MANAGER, "RebootWithFlags", _SKIP, signature="t")
-    except HostError:  # an older logind does not know the flag, and lets root past all locks
+    except HostError:  # an older logind does not know the flag, and lets root bypass all locks
         host.call(*_LOGIND_MANAGER, "RebootWithFlags", 0, signature="t")
 
 
 def go_through_boot_loader(host: Host) -> None:
-    """Make the next reboot one through the boot loader, where kexec-tools would start a kernel.
+    """Make the next reboot use the boot loader, even if kexec-tools would start a kernel.
 
     Raises `HostError`.
     """
-    # Without an error for one that cannot be looked at: nor can it be run.
+    # A script that cannot be accessed counts as absent, because it cannot be run either.
     scripts = [
         name
         for name in _KEXEC_SCRIPTS

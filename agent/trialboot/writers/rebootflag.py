@@ -1,6 +1,7 @@
-"""Writes `/run/reboot-required`, by which unattended-upgrades and kured know that a host waits.
+"""Writes `/run/reboot-required`, from which unattended-upgrades and kured learn of a due reboot.
 
-Package hooks make this file, and it is gone after each reboot. Theirs is never touched.
+Package hooks create this file too, and a reboot deletes it. A file that they created is never
+touched.
 """
 
 import os
@@ -12,29 +13,29 @@ from trialboot.host.files import errors_as, write_durably
 
 FLAG: Final = "/run/reboot-required"
 PACKAGES: Final = f"{FLAG}.pkgs"
-"""The packages that ask for the reboot, one a line."""
-_WORDS: Final = "*** System restart required: a changed boot waits for its trial ***\n"
+"""The packages that ask for the reboot, one per line."""
+_MESSAGE: Final = "*** System restart required: a changed boot waits for its trial ***\n"
 _PACKAGE: Final = "trialboot\n"
 
 
 def is_others(host: Host) -> bool:
     """Return whether somebody else asks for a reboot."""
-    return _exists(host, FLAG) and not _is_ours(host, FLAG, _WORDS)
+    return _exists(host, FLAG) and not _is_ours(host, FLAG, _MESSAGE)
 
 
 def raise_flag(host: Host) -> None:
-    """Ask for a reboot, unless somebody does. Raises `HostError`."""
+    """Request a reboot, unless one is already requested. Raises `HostError`."""
     if _exists(host, FLAG):
         return
     with errors_as(HostError, f"{FLAG} cannot be written"):
         if not _exists(host, PACKAGES):
             write_durably(host.path(PACKAGES), _PACKAGE.encode(), mode=0o644)
-        write_durably(host.path(FLAG), _WORDS.encode(), mode=0o644)
+        write_durably(host.path(FLAG), _MESSAGE.encode(), mode=0o644)
 
 
 def lower_flag(host: Host) -> None:
-    """Ask for no reboot any more, if it was us who did. Raises `HostError`."""
-    if not _is_ours(host, FLAG, _WORDS):
+    """Withdraw the reboot request if it is ours. Raises `HostError`."""
+    if not _is_ours(host, FLAG, _MESSAGE):
         return
     with errors_as(HostError, f"{FLAG} cannot be deleted"):
         host.path(FLAG).unlink(missing_ok=True)
@@ -43,7 +44,7 @@ def lower_flag(host: Host) -> None:
 
 
 def _exists(host: Host, path: str) -> bool:
-    """Return whether anything has this name, even a link that leads nowhere."""
+    """Return whether anything has this name, even a dangling link."""
     return os.path.lexists(host.path(path))
 
 

@@ -1,4 +1,4 @@
-"""Stores records on disk: the decision, what the Node should say, contracts, results of workers.
+"""Stores records on disk: the decision, the Node's desired state, contracts, results of workers.
 
 How a record is written and read is in `host.records`. A file that cannot be read is never deleted:
 it is renamed, with the time in its new name.
@@ -23,7 +23,7 @@ from trialboot.host.door import Host
 from trialboot.host.files import errors_as, sync_folder
 from trialboot.host.record_repair import repair
 
-# All that a user of records needs is here.
+# Re-exported, so that callers need only this module.
 FORMAT: Final = records.FORMAT
 as_record, save, load = records.as_record, records.save, records.load
 remove, set_aside = records.remove, records.set_aside
@@ -40,14 +40,14 @@ BOOT_DURATION: Final = f"{RUN}/boot-duration.json"
 API_SERVER: Final = f"{RUN}/api-server.json"
 """Whether the API server has answered in this boot."""
 PODS: Final = f"{RUN}/pods.json"
-"""What the last look at this node's pods has seen, as long as it has our cordon."""
+"""The last poll of this node's pods, kept while the node has our cordon."""
 ABSENCE: Final = f"{STATE}/absence.json"
 """How long the last trial has kept this node out of service: an `Absence`."""
 ORDERED: Final = f"{RUN}/ordered.json"
 """When the shutdown that is under way was ordered, in seconds of uptime."""
 CONTRACTS: Final = f"{STATE}/contracts.json"
 UNLEARNED: Final = f"{STATE}/unlearned.json"
-"""Why the last verification has learned no contract: an `Unlearned`. Without the file, it has."""
+"""Why the last verification learned no contract: an `Unlearned`. No file: it learned one."""
 REACHED: Final = f"{STATE}/reached.json"
 """The targets that pods have reached on the last sound boot."""
 COUNTERS: Final = f"{STATE}/counters.json"
@@ -58,16 +58,16 @@ PACKAGES_SEEN: Final = f"{STATE}/packages-seen.json"
 MEMBERSHIP: Final = f"{STATE}/fleet.json"
 """What this node remembers of its fleet: a `Membership`."""
 UNKNOWN_SINCE: Final = f"{STATE}/next-unknown.json"
-"""Since when it is not known what the host itself would boot. Without the file, it is known."""
+"""Since when the wanted boot set has been unknown. No file: it is known."""
 WAITING: Final = f"{STATE}/waiting.json"
-"""The one-shot that waits for a reboot with permission: a `Waiting`. No file: none does."""
+"""The one-shot that waits for a reboot with permission: a `Waiting`. No file: none waits."""
 ASKED: Final = f"{RUN}/fleet.json"
 """The fleet's last answer, for people and metrics: an `Asked`."""
 PERMISSION: Final = f"{RUN}/leave"
 """The fleet's answer to the reboot that is under way: an `Asked`."""
 
 _DECISION: Final = f"{STATE}/decision.json"
-_OF_THIS_BOOT: Final = f"{RUN}/decision.json"
+_VOLATILE_DECISION: Final = f"{RUN}/decision.json"
 """The decision of this boot, while `_DECISION` cannot be written."""
 DESIRED: Final = f"{STATE}/wish.json"
 DELIVERED: Final = f"{STATE}/delivered.json"
@@ -100,28 +100,28 @@ class Trouble:
     why: str
     place: str = ""
     lacks: int = 0
-    """The last two are those of `VaultRoomError`."""
+    """`place` and `lacks` are copied from a `VaultRoomError`."""
 
 
 @errors_as(StoreError)
 def save_decision(host: Host, decision: Decision) -> None:
     """Store a decision, before its first effect. Raises `StoreError`."""
     save(host, _DECISION, decision)
-    host.path(_OF_THIS_BOOT).unlink(missing_ok=True)
+    host.path(_VOLATILE_DECISION).unlink(missing_ok=True)
 
 
 def save_decision_for_this_boot(host: Host, decision: Decision) -> None:
     """Store a decision until the next boot, because the disk cannot be written."""
-    save(host, _OF_THIS_BOOT, decision)
+    save(host, _VOLATILE_DECISION, decision)
 
 
 def read_decision(host: Host) -> Decision | Unknown | None:
     """Return the last decision, and change nothing: for all processes but the daemon.
 
-    A damaged one is unknown to them, and they leave the host as it is, until the daemon has
-    written it anew.
+    A damaged one is Unknown to them, so they leave the host unchanged until the daemon has
+    rewritten it.
     """
-    held = load(host, _OF_THIS_BOOT, Decision)
+    held = load(host, _VOLATILE_DECISION, Decision)
     if isinstance(held, Decision):
         return held
     return records.load_file(host.path(_DECISION), Decision, _DECISION)
@@ -130,11 +130,10 @@ def read_decision(host: Host) -> Decision | Unknown | None:
 def load_decision(host: Host) -> Decision:
     """Return the last decision, or a new one if there is none.
 
-    One that is damaged is written anew from its copy. If neither can be read, it is set aside.
-    Then this host has no known-good, and trialboot only reports until the operator enters
-    «trialboot retry».
+    A damaged one is restored from its copy. If neither can be read, it is set aside. Then this
+    host has no known-good, and trialboot only reports until the operator enters «trialboot retry».
     """
-    with suppress(StoreError, OSError):  # on a full disk the copy is read all the same
+    with suppress(StoreError, OSError):  # on a full disk the copy is still read
         repair(host, _DECISION, Decision)
     decision = read_decision(host)
     if not isinstance(decision, Decision):
@@ -149,18 +148,18 @@ def load_decision(host: Host) -> Decision:
         return Decision(trial=Trial(report_only=f"{decision.why}; {error}"))
     why = f"{decision.why}; it was set aside as {aside}"
     report_only = Decision(trial=Trial(report_only=why))
-    # Without a file, the next start of the daemon would begin anew, and act.
+    # Without a file, the next start of the daemon would start from scratch and act.
     with suppress(StoreError):
         save_decision(host, report_only)
     return report_only
 
 
 def _recall(host: Host, decision: Decision) -> Decision:
-    """Return the decision that this one stands in for, if it can be read by now.
+    """Return the decision that was set aside for this one, if it has become readable.
 
-    An older release sets aside what a newer one wrote, and names the file. No other file counts:
-    what the host was years ago says nothing of it. Nor does one after «trialboot retry»: since
-    then the host has a record of its own.
+    An older release sets aside a record that a newer one wrote, and names the file. No other file
+    is used, because it may be years old. The file is also ignored after «trialboot retry», because
+    from then on the host has a new record.
     """
     named = _SET_ASIDE.search(decision.trial.report_only)
     if not named or not only_reports(decision.trial):
@@ -186,7 +185,7 @@ def read_trial(host: Host) -> Trial:
 
 
 def save_desired(host: Host, desired: DesiredState) -> None:
-    """Store what the Node should say, with the Events that were not delivered before."""
+    """Store the Node's desired state, with the Events that were not delivered before."""
     notices = {notice.key: notice for notice in (*pending_notices(host), *desired.notices)}
     save(host, DESIRED, replace(desired, notices=tuple(notices.values())))
 
@@ -223,7 +222,7 @@ def load_delivered(host: Host) -> Delivered | Unknown | None:
 
 
 def load_away(host: Host, boot: BootId) -> float | None:
-    """Return the seconds out of service for the trial that has ended in this boot; else None."""
+    """Return the seconds out of service for the trial that ended in this boot, or None."""
     absence = load(host, ABSENCE, Absence)
     return absence.seconds if isinstance(absence, Absence) and absence.boot == boot else None
 
@@ -237,7 +236,7 @@ def is_delivered(host: Host) -> bool:
 def load_membership(host: Host) -> Membership:
     """Return what this node remembers of its fleet.
 
-    If the file cannot be read, the board counts as seen: then no answer is a no.
+    If the file cannot be read, the board counts as seen, so a missing answer is a refusal.
     """
     membership = load(host, MEMBERSHIP, Membership)
     if isinstance(membership, Unknown):
@@ -255,7 +254,7 @@ def accept_packages(host: Host) -> None:
 
 @errors_as(StoreError)
 def forget_trouble(host: Host, worker: str) -> None:
-    """Delete the stored reason why a worker failed, so that it does not explain a later end."""
+    """Delete the stored reason why a worker failed, so that it does not explain a later exit."""
     host.path(trouble_of(worker)).unlink(missing_ok=True)
 
 

@@ -1,1 +1,1 @@
-"""Makes what the virtual machine of a rehearsal boots from."""
+"""Builds the files that the virtual machine of a rehearsal boots from."""

@@ -1,4 +1,4 @@
-"""Collects files of this host for an initramfs, each at its own place, with what it needs."""
+"""Collects files of this host for an initramfs, each at its own path, with its dependencies."""
 
 import os
 import stat
@@ -11,9 +11,9 @@ from trialboot.core.formats.newc import END, pack
 from trialboot.host.door import Host
 
 _FOLDER, _FILE, _LINK, _DEVICE = 0o040755, 0o100000, 0o120777, 0o020600
-_MOST_LINKS: Final = 40
+_MAX_LINKS: Final = 40
 _ELF: Final = b"\x7fELF"
-_LIBRARIES_KNOWN: Final = "/etc/ld.so.cache"
+_LINKER_CACHE: Final = "/etc/ld.so.cache"
 
 
 class Files:
@@ -24,19 +24,19 @@ class Files:
         self._members: dict[str, bytes] = {}
         self._libraries: dict[str, str] | None = None
         self.missing: list[str] = []
-        """What was wanted, and is not on this host."""
+        """The requested files that this host does not have."""
 
     def pack(self) -> bytes:
         """Return the archive."""
         return b"".join([*self._members.values(), END])
 
     def put(self, path: str, content: bytes, permissions: int = 0o644) -> None:
-        """Add a file that is not on this host; the links of this host lead to it too."""
+        """Add a file that is not on this host; links in its folder's path are followed."""
         folder, _, name = path.rpartition("/")
-        self._add(f"{self._followed(folder)}/{name}", _FILE | permissions, content)
+        self._add(f"{self._resolve(folder)}/{name}", _FILE | permissions, content)
 
     def copy(self, path: str, target: str) -> None:
-        """Add a file of this host at another place."""
+        """Add a file of this host at another path."""
         try:
             self.put(target, self._host.path(path).read_bytes())
         except OSError:
@@ -52,7 +52,7 @@ class Files:
 
     def take(self, path: str) -> None:
         """Add a file of this host, with the links that lead to it and the libraries it needs."""
-        real = self._followed(path)
+        real = self._resolve(path)
         if real.strip("/") in self._members:
             return
         place = self._host.path(real)
@@ -89,10 +89,10 @@ class Files:
         self._add(os.path.dirname(path), _FOLDER, b"")  # noqa: PTH120  a name, not a file
         self._members[path] = pack(len(self._members) + 1, path, mode, content, device)
 
-    def _followed(self, path: str) -> str:
-        """Return where the links of a path lead, and add each of them."""
+    def _resolve(self, path: str) -> str:
+        """Resolve the links in a path, and add each of them to the archive."""
         done, rest = "", [part for part in path.split("/") if part]
-        for _ in range(_MOST_LINKS * 4):
+        for _ in range(_MAX_LINKS * 4):
             if not rest:
                 break
             here = f"{done}/{rest.pop(0)}"
@@ -123,7 +123,7 @@ class Files:
     def _known_libraries(self) -> dict[str, str]:
         """Map each library that the dynamic loader knows to its path."""
         if self._libraries is None:
-            self.take(_LIBRARIES_KNOWN)
+            self.take(_LINKER_CACHE)
             self._libraries = parse_libraries(
                 self._host.run(["ldconfig", "-p"]), self._host.architecture.linker
             )
@@ -133,7 +133,7 @@ class Files:
 def parse_libraries(text: str, linker: str) -> dict[str, str]:
     """Parse the output of `ldconfig -p`; of several libraries with one name the first counts.
 
-    `linker` is the word for those of this host's own architecture.
+    `linker` is the tag with which it marks the libraries of this host's architecture.
     """
     found: dict[str, str] = {}
     for line in text.splitlines():

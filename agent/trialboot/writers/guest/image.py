@@ -18,19 +18,19 @@ from trialboot.writers.guest.python import put_program
 _PROGRAM: Final = "trialboot.workers.guest_init"
 _POD_PROGRAM: Final = "trialboot.workers.guest_pod"
 _LIBRARIES: Final = ("libbpf.so.1", "libgcc_s.so.1")
-"""Loaded by name when they are needed: the second one when a thread ends."""
+"""Libraries that are loaded by name at run time; libgcc_s when a thread exits."""
 _EMPTY: Final = ("dev", "proc", "sys", "run", "tmp", "root", "var")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Contents:
-    """What the guest gets beside our program."""
+    """What the guest gets in addition to our program."""
 
     plan: Plan
     files: Mapping[str, bytes]
     """Path in the guest -> content."""
     taken: tuple[str, ...] = ()
-    """Files and programs of this host, each for the same place."""
+    """Files and programs of this host, each added at its own path."""
     modules: GuestModules | None = None
     """Where the modules are that the plan names; None for a kernel without modules."""
 

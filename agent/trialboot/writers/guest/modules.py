@@ -1,4 +1,4 @@
-"""Adds to an initramfs the modules of a kernel, where modprobe looks for them."""
+"""Adds a kernel's modules to an initramfs, where modprobe looks for them."""
 
 from collections.abc import Iterable
 from typing import Final
@@ -12,17 +12,17 @@ _INDEXES: Final = (
     "modules.dep", "modules.dep.bin", "modules.alias.bin", "modules.symbols.bin",
     "modules.builtin.bin", "modules.builtin.alias.bin", "modules.softdep",
 )  # fmt: skip
-_CALLED: Final = tuple(
+_AUTOLOADED: Final = tuple(
     f"kernel/{folder}/" for folder in (
         "net/netfilter", "net/ipv4", "net/ipv6", "net/bridge", "net/8021q", "net/802", "net/llc",
         "drivers/net/bonding", "drivers/net/ipvlan", "drivers/net/vxlan", "drivers/net/wireguard",
     )
 )  # fmt: skip
-"""Folders whose modules the kernel calls for when a rule or a link needs them."""
+"""Folders whose modules the kernel requests when a rule or a link needs them."""
 _MODPROBE: Final = "/sbin/modprobe"
-"""By this path the kernel calls it."""
+"""The path by which the kernel runs modprobe."""
 _LINKS: Final = "kernel/drivers/net/"
-"""Beside folders with drivers of cards it has a file for each kind of link."""
+"""Has a module for each kind of link, next to subfolders with the drivers of cards."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -31,16 +31,16 @@ class GuestModules:
 
     release: str
     folder: str
-    """`/lib/modules/RELEASE`, or that of a kept boot set."""
+    """`/lib/modules/RELEASE`, or the module tree of a kept boot set."""
 
 
 def put_modules(files: Files, host: Host, tree: GuestModules, names: Iterable[str]) -> None:
-    """Add modules, what they depend on, and what the kernel itself calls for.
+    """Add modules, their dependencies, and the modules that the kernel requests by itself.
 
     Raises `HostError` if depmod has not run for this kernel.
     """
     needs = _parse(host.read_text(f"{tree.folder}/modules.dep"))
-    wanted = {path for path in needs if _is_called(path)}
+    wanted = {path for path in needs if _is_autoloaded(path)}
     by_name = {name_of_module(path): path for path in needs}
     wanted |= {by_name[name] for name in names if name in by_name}
     wanted |= {path for each in tuple(wanted) for path in needs[each]}
@@ -49,8 +49,8 @@ def put_modules(files: Files, host: Host, tree: GuestModules, names: Iterable[st
         files.copy(f"{tree.folder}/{path}", f"/lib/modules/{tree.release}/{path}")
 
 
-def _is_called(path: str) -> bool:
-    return path.startswith(_CALLED) or (
+def _is_autoloaded(path: str) -> bool:
+    return path.startswith(_AUTOLOADED) or (
         path.startswith(_LINKS) and "/" not in path.removeprefix(_LINKS)
     )
 

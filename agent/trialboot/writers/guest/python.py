@@ -1,4 +1,4 @@
-"""Adds to an initramfs the interpreter that runs now, with the modules that a program imports."""
+"""Adds the running interpreter to an initramfs, with the modules that a program imports."""
 
 import sys
 from pathlib import Path
@@ -7,10 +7,9 @@ from typing import Final
 from trialboot.host.door import Host
 from trialboot.writers.guest.files import Files
 
-# Codecs are imported when they are first asked for, and so are modules of the standard library in
-# functions of ours.
-_LATE: Final = ("encodings.ascii", "encodings.latin_1", "encodings.idna", "subprocess")
-_ASK: Final = """
+# Modules that are imported lazily: codecs, and standard modules that our functions import.
+_LAZY_IMPORTS: Final = ("encodings.ascii", "encodings.latin_1", "encodings.idna", "subprocess")
+_LIST_IMPORTS: Final = """
 import importlib, sys
 sys.path[:] = sys.argv[1].split(":")
 for name in sys.argv[2:]:
@@ -23,7 +22,16 @@ def put_program(files: Files, host: Host, module: str, path: str = "/init") -> N
     """Add a program that calls `main` of a module of ours. Raises `HostError`."""
     interpreter = str(Path(sys.executable).resolve())
     places = [place for place in sys.path if place and Path(place).is_dir()]
-    command = [sys.executable, "-I", "-S", "-c", _ASK, ":".join(places), module, *_LATE]
+    command = [
+        sys.executable,
+        "-I",
+        "-S",
+        "-c",
+        _LIST_IMPORTS,
+        ":".join(places),
+        module,
+        *_LAZY_IMPORTS,
+    ]
     for line in host.run(command).splitlines():
         _take_module(files, host, line)
     files.take(interpreter)
@@ -32,9 +40,9 @@ def put_program(files: Files, host: Host, module: str, path: str = "/init") -> N
 
 
 def _take_module(files: Files, host: Host, path: str) -> None:
-    """Add a module as bytecode without its source, where there is any.
+    """Add a module as bytecode without its source, if it has been compiled.
 
-    Then nothing is compiled in the guest, and no time of a file has to match.
+    Then nothing is compiled in the guest, and no timestamp has to match.
     """
     source = Path(path)
     if source.suffix != ".py":

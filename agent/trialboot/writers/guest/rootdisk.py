@@ -1,4 +1,4 @@
-"""Writes the disk on which an initrd is to find a root like that of this host."""
+"""Writes the disk on which an initrd is to find a root like this host's."""
 
 import struct
 from typing import Final
@@ -11,12 +11,12 @@ from trialboot.host.door import Host
 from trialboot.host.files import errors_as
 
 _FOLDERS: Final = ("dev", "etc", "proc", "run", "sys", "usr/lib")
-"""Where an initrd moves its mounts to, and `usr/lib` for what systemd knows a root by."""
+"""Where an initrd moves its mounts to, and `usr/lib` for os-release, which systemd requires."""
 _SIZE: Final = "16M"
 MAKER: Final = "mke2fs"
-"""The program that fills a disk with files without a mount."""
-_PLACE: Final = 0x400000
-"""Where Linux programs usually lie in memory."""
+"""The program that populates a disk without mounting it."""
+_LOAD_ADDRESS: Final = 0x400000
+"""The usual load address of Linux programs."""
 
 
 def write_root_disk(host: Host, folder: str, disk: RootDisk) -> str:
@@ -38,17 +38,17 @@ def write_root_disk(host: Host, folder: str, disk: RootDisk) -> str:
 
 
 def ending_program(code: int, architecture: Architecture) -> bytes:
-    """Return a program that only ends with an exit code, and needs no library: elf(5)."""
+    """Return a program that only exits with `code`, and needs no library: elf(5)."""
     work = architecture.exit(code)
     header, segment = struct.Struct("<16sHHIQQQIHHHHHH"), struct.Struct("<IIQQQQQQ")
     size = header.size + segment.size + len(work)
-    start = _PLACE + size - len(work)
-    # An executable with one segment, which is read and run.
+    start = _LOAD_ADDRESS + size - len(work)
+    # An executable with one segment, which is readable and executable.
     return (
         header.pack(
             b"\x7fELF\x02\x01\x01", 2, architecture.elf, 1, start, header.size, 0, 0,
             header.size, segment.size, 1, 0, 0, 0,
         )
-        + segment.pack(1, 5, 0, _PLACE, _PLACE, size, size, 0x1000)
+        + segment.pack(1, 5, 0, _LOAD_ADDRESS, _LOAD_ADDRESS, size, size, 0x1000)
         + work
     )  # fmt: skip

@@ -37,7 +37,7 @@ from trialboot.writers.vault.parts import boot_folder, check, read_manifest, tre
 from trialboot.writers.vault.secondinitrd import write_second
 
 _DAMAGED: Final = ".damaged.draft"
-"""Ends the name of damaged trees while they are being replaced."""
+"""The suffix of damaged trees while they are being replaced."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -77,7 +77,7 @@ def keep(host: Host, boot_set: BootSet, sources: Sources, cache: Cache | None = 
 def verify(host: Host, fingerprint: Fingerprint) -> None:
     """Read all files of a kept boot set, and check their hashes. Raises `VaultError`.
 
-    A single error of the disk does not count: without a whole one, no reboot ends a failed trial.
+    A failed read is retried once: without an intact known-good, no reboot ends a failed trial.
     """
     kept_set = read_manifest(host, fingerprint)
     if isinstance(kept_set, Unknown):
@@ -103,9 +103,9 @@ def kept(host: Host) -> tuple[Fingerprint, ...]:
 
 
 def stored(host: Host) -> tuple[Fingerprint, ...]:
-    """Return the fingerprints of all boot sets of which the vault has anything.
+    """Return the fingerprints of all boot sets that have any files in the vault.
 
-    A power cut during `keep` or `drop` leaves the trees of one that is not kept.
+    A power cut during `keep` or `drop` can leave trees of a boot set that is not kept.
     """
     trees = (path.name for path in host.path(KEPT_FIRMWARE).glob("[!.]*") if path.is_dir())
     return tuple(sorted({*kept(host), *(Fingerprint(name) for name in trees)}))
@@ -141,7 +141,7 @@ def _is_booted_by_entry(host: Host, fingerprint: Fingerprint) -> bool:
 
 
 def _build(host: Host, boot_set: BootSet, sources: Sources, cache: Cache) -> None:
-    """Keep a boot set: make drafts of its folders, check them, and rename them into place."""
+    """Keep a boot set: create drafts of its folders, check them, and rename them into place."""
     _delete_drafts(host)
     final_boot = boot_folder(host, boot_set.fingerprint)
     final_tree = tree_folder(host, boot_set.fingerprint)
@@ -155,7 +155,7 @@ def _build(host: Host, boot_set: BootSet, sources: Sources, cache: Cache) -> Non
         link_or_copy_tree(host, host.path(sources.firmware), tree / "firmware", cache)
     module_files = ""
     if sources.modules:
-        modules_folder(host, boot_set)  # raises if the release is no name of a folder
+        modules_folder(host, boot_set)  # raises if the release is not a valid folder name
         modules = tree / "modules" / boot_set.release
         link_or_copy_tree(host, host.path(sources.modules), modules, cache)
         module_files = fill_draft(host, boot_set, sources.modules, modules, cache)
@@ -199,11 +199,11 @@ def _replace_boot_files(draft: Path, final: Path) -> None:
     """Rename the files for the boot loader into place; one by one if the folder exists.
 
     The menu may name them already, so none is missing at any time. A power cut may leave new files
-    beside old ones: each is whole, or its hash shows that it is damaged.
+    next to old ones: each is intact, or its hash shows that it is damaged.
     """
     try:
         before = paths_of(final)
-    except OSError:  # it is not there, or cannot be listed: then no boot loader finds files in it
+    except OSError:  # missing or unlistable: either way no boot loader finds files in it
         if final.exists():
             final.rename(final.with_name(f".{final.name}{_DAMAGED}"))
         draft.rename(final)
@@ -233,12 +233,12 @@ def finish_interrupted(host: Host) -> None:
 def _delete_drafts(host: Host) -> None:
     """Delete what an interrupted `keep` or `drop` left, but not the only copy of a tree.
 
-    What the disk does not let go stays, and holds nothing up. An empty vault goes as a whole:
-    `keep` makes its folders again.
+    A draft that cannot be deleted is left, and blocks nothing. An empty vault is deleted too:
+    `keep` creates its folders again.
     """
     for damaged in host.path(KEPT_FIRMWARE).glob(f".*{_DAMAGED}"):
         final = damaged.with_name(damaged.name[1 : -len(_DAMAGED)])
-        # Its replacement did not come, and its whole files may exist nowhere else.
+        # It was never replaced, and its intact files may exist nowhere else.
         if not final.exists():
             damaged.rename(final)
             sync_folder(final.parent)

@@ -1,4 +1,4 @@
-"""Unmounts the kept trees from those of the packages, so that files below them can be linked."""
+"""Unmounts the kept trees that cover the packages' trees, so that their files can be linked."""
 
 from typing import Final
 

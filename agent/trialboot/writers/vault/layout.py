@@ -36,7 +36,8 @@ def modules_of(boot_set: BootSet) -> str:
 def modules_folder(host: Host, boot_set: BootSet) -> Path:
     """Return the folder of the kept module tree.
 
-    Raises `VaultError` if the release, which comes from a kernel image, is no name of a folder.
+    Raises `VaultError` if the release, which comes from a kernel image, is not a valid folder
+    name.
     """
     if "/" in boot_set.release or boot_set.release.startswith("."):
         raise VaultError(f"«{boot_set.release}» is no name of a module tree")
@@ -51,7 +52,7 @@ def initrd_names(count: int) -> tuple[str, ...]:
 
 
 def draft_of(final: Path) -> Path:
-    """Return the path of a draft, which is renamed to `final` once it is whole."""
+    """Return the path of a draft, which is renamed to `final` once it is complete."""
     return final.with_name(f".{final.name}.draft")
 
 

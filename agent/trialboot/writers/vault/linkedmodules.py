@@ -1,4 +1,4 @@
-"""Keeps the modules behind the links of a module tree (`host.modulelinks`).
+"""Keeps the modules that the links in a module tree point to (`host.modulelinks`).
 
 Earlier releases kept the links as they were, and their text was part of the boot set's identity.
 Such a boot set keeps its name. Its modules are added to it, and the manifest has their identity.
@@ -25,7 +25,7 @@ from trialboot.writers.vault.layout import copy_files, modules_folder, sync_file
 from trialboot.writers.vault.parts import boot_folder, read_manifest
 
 _STAGED: Final = ".linked-module"
-"""A module on its way into a kept tree. It lies beside that, so that it is never part of it."""
+"""The temporary name of a module. It is next to the kept tree, so that it is never part of it."""
 
 
 def identity_of(
@@ -33,7 +33,7 @@ def identity_of(
 ) -> str:
     """Return the identity of a host's module tree, under the name by which it may be kept.
 
-    `whole` is `tree` with the modules behind its links.
+    `whole` is `tree` with its links replaced by the modules that they point to.
     """
     by_text, identity = tree_identity(tree), tree_identity(whole)
     manifests = (read_manifest(host, fingerprint) for fingerprint in kept)
@@ -43,7 +43,7 @@ def identity_of(
         if not isinstance(each, Unknown)
         and (each.boot_set.release, each.boot_set.modules) == (release, by_text)
     ]
-    # As long as none has the modules, it is not known that they were others.
+    # While no manifest records the linked modules, nothing shows that they have changed.
     is_kept = identity in same_text or (same_text and not any(same_text))
     return by_text if is_kept else identity
 
@@ -51,20 +51,20 @@ def identity_of(
 def is_tree_of(host: Host, boot_set: BootSet, folder: str, cache: Cache) -> bool:
     """Return whether a folder has the modules of a boot set. Raises `OSError`."""
     tree = read_tree(host.path(folder), cache=cache, endings=MODULE_ENDINGS)
-    added = _added(host, boot_set)
+    added = _recorded_identity(host, boot_set)
     if tree_identity(with_linked(host, folder, tree, cache)) in {boot_set.modules, added}:
         return True
     return not added and tree_identity(tree) == boot_set.modules
 
 
 def damage_of(host: Host, boot_set: BootSet, kept: Tree) -> str:
-    """Return why kept modules must be repaired; empty if they are whole."""
+    """Return why kept modules must be repaired; empty if they are intact."""
     linked = linked_modules(host, f"{MODULES}/{boot_set.release}", kept)
     bare = next((name for name, place in linked.items() if place), "")
     if bare:
         return f"the kept {bare} is only a link to a module of another kernel"
     identity = tree_identity(kept)
-    is_whole = identity == boot_set.modules or identity == _added(host, boot_set)
+    is_whole = identity == boot_set.modules or identity == _recorded_identity(host, boot_set)
     return "" if is_whole else "the kept modules are not what was kept"
 
 
@@ -77,7 +77,7 @@ def fill_draft(host: Host, boot_set: BootSet, source: str, draft: Path, cache: C
     if tree_identity(tree) == boot_set.modules:
         return ""
     _replace_links(host, draft, linked_modules(host, source, tree), cache)
-    added = _added(host, boot_set)
+    added = _recorded_identity(host, boot_set)
     return added if tree_identity(with_linked(host, source, tree, cache)) == added else ""
 
 
@@ -92,7 +92,7 @@ def add_linked(host: Host, boot_set: BootSet, cache: Cache) -> None:
         linked = linked_modules(host, used, tree)
         if not any(linked.values()):
             return
-        # First the manifest: without the modules the tree is still what was kept.
+        # The manifest first: until the modules are added, the tree still matches its old identity.
         whole = tree_identity(with_linked(host, used, tree, cache))
         boot = boot_folder(host, boot_set.fingerprint)
         manifest.write(boot, replace(kept, module_files=whole), host.now())
@@ -100,7 +100,7 @@ def add_linked(host: Host, boot_set: BootSet, cache: Cache) -> None:
         sync_file_system(folder)
 
 
-def _added(host: Host, boot_set: BootSet) -> str:
+def _recorded_identity(host: Host, boot_set: BootSet) -> str:
     kept = read_manifest(host, boot_set.fingerprint)
     return "" if isinstance(kept, Unknown) else kept.module_files
 

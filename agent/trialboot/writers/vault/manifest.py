@@ -1,4 +1,4 @@
-"""Reads and writes the manifest of a kept boot set, the last file that is written of it."""
+"""Reads and writes the manifest of a kept boot set, which is written after its other files."""
 
 import json
 from dataclasses import asdict
@@ -28,7 +28,7 @@ class KeptBootSet:
     modules: str
     """The release whose module tree is kept. Older versions kept none: then it is empty."""
     module_files: str = ""
-    """The `tree_identity` of the kept modules, if it is not that of the boot set: older versions
+    """The `tree_identity` of the kept modules, if it differs from the boot set's: older versions
     kept links, and their modules were added since."""
 
 

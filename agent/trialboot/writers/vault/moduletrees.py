@@ -35,12 +35,12 @@ _OWN: Final = "kernel"
 """The folder of a module tree for the kernel's own modules (kbuild's modules.rst)."""
 _BUILD_LINKS: Final = frozenset({"build", "source"})
 _RESTORED: Final = "modules-restored"
-"""Marks a kept boot set whose module tree in use may be ours; packaging/dpkg/package-hook does so,
-too."""
+"""Marks a kept boot set whose installed module tree may have been restored by us.
+packaging/dpkg/package-hook sets this mark too."""
 _PACKAGE_LISTS: Final = "/var/lib/dpkg/info"
 """One list of files for each package. A host without dpkg has none."""
 _HOOK_DRAFT: Final = ".package-hook"
-"""Ends the name of the drafts that packaging/dpkg/package-hook makes in /lib/modules."""
+"""The suffix of the drafts that packaging/dpkg/package-hook creates in /lib/modules."""
 _DEPMOD_SECONDS: Final = 120.0
 
 
@@ -52,7 +52,7 @@ def missing_modules(
     These are modules and the files of depmod, without the links to a build tree. If the tree was
     not kept, only modules.dep is checked. If the kernel is installed, only its own modules count:
     somebody may have removed one that was built for it (DKMS). `names` are the files of the kept
-    tree, where the caller has read them. Raises `VaultError`.
+    tree, if the caller has read them. Raises `VaultError`.
     """
     kept, used = modules_folder(host, boot_set), host.path(f"{MODULES}/{boot_set.release}")
     with errors_as(VaultError):
@@ -69,7 +69,7 @@ def missing_modules(
 
 
 def _has_kernel(host: Host, release: str) -> bool:
-    """Return whether the host itself has this kernel; also if its boot menu is not known.
+    """Return whether the host itself has this kernel; True if its boot menu is unknown.
 
     kernel-install may put it into a folder of its own, which only its boot entry names.
     """
@@ -85,7 +85,7 @@ def _has_kernel(host: Host, release: str) -> bool:
 
 
 def _missing(used: Path, names: Iterable[str]) -> list[str]:
-    """Return which of some files are not in a tree. Raises `OSError`."""
+    """Return the names that are missing from a tree. Raises `OSError`."""
     wanted: dict[str, list[str]] = {}
     for name in names:
         folder, _, own_name = name.rpartition("/")
@@ -147,7 +147,7 @@ def _restore_tree(host: Host, boot_set: BootSet, cache: Cache) -> str:
 def _restore_files(host: Host, boot_set: BootSet, missing: tuple[str, ...], cache: Cache) -> str:
     kept, used = modules_folder(host, boot_set), host.path(f"{MODULES}/{boot_set.release}")
     refused = [name for name in missing if not _link_file(kept, used, name, cache)]
-    # What is there is never replaced: a copy that a full disk has cut short must not be there.
+    # Copy to drafts: existing files are never replaced, so a truncated copy would stay for good.
     copy_files(host, MODULES, [(kept / name, draft_of(used / name)) for name in refused])
     sync_file_system(used)
     for name in refused:
@@ -170,7 +170,7 @@ def _link_file(kept: Path, used: Path, name: str, cache: Cache) -> bool:
         if not folder.exists():
             folder.mkdir()
             folder.chmod((kept / folder.relative_to(used)).stat().st_mode & 0o777)
-    with suppress(FileExistsError):  # a package may have brought it meanwhile
+    with suppress(FileExistsError):  # a package may have installed it meanwhile
         if source.is_symlink():
             target.symlink_to(source.readlink())
         else:
@@ -210,7 +210,8 @@ def _is_needed(host: Host, kept: Path) -> bool:
 def delete_module_drafts(host: Host) -> None:
     """Delete drafts of module trees that a killed worker or package-hook left.
 
-    Only those of kept releases: all else in /lib/modules belongs to the host. Raises `VaultError`.
+    Only those of kept releases: everything else in /lib/modules belongs to the host. Raises
+    `VaultError`.
     """
     with errors_as(VaultError):
         for release in {kept.name for kept in host.path(KEPT_FIRMWARE).glob("[!.]*/modules/*")}:

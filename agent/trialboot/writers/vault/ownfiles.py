@@ -32,7 +32,7 @@ def own_initrds(host: Host, fingerprint: Fingerprint) -> None:
     """
     with errors_as(VaultError):
         shared = _shared(host, fingerprint)
-        for path, _ in shared:  # by a power cut, package-hook leaves as much as a copy takes
+        for path, _ in shared:  # after a power cut, package-hook's draft wastes a copy's space
             path.with_name(f".{path.name}.package-hook").unlink(missing_ok=True)
         if shared:
             check_room(host, boot_sets(host), sum(path.stat().st_size for path, _ in shared))
@@ -52,7 +52,7 @@ def _shared(host: Host, fingerprint: Fingerprint) -> list[tuple[Path, str]]:
 
 
 def _replace_by_copy(path: Path, sha256: str, fingerprint: Fingerprint) -> None:
-    """Replace a file by its copy in one step, so that a power cut leaves a whole one."""
+    """Replace a file by its copy in one step, so that a power cut leaves a complete file."""
     draft = draft_of(path)
     try:
         shutil.copy2(path, draft)

@@ -72,7 +72,7 @@ def boot_files(host: Host, fingerprint: Fingerprint) -> KeptBoot:
 
 
 def boot_parts(host: Host, fingerprint: Fingerprint) -> tuple[tuple[str, str], ...] | Unknown:
-    """Return the files that the loader reads of a kept boot set, each with its SHA-256."""
+    """Return the files of a kept boot set that the loader reads, each with its SHA-256."""
     kept = read_manifest(host, fingerprint)
     if isinstance(kept, Unknown):
         return kept

@@ -1,4 +1,4 @@
-"""Finds the whole parts of a boot set whose kept files are damaged, by their hashes."""
+"""Finds the intact parts of a boot set whose kept files are damaged, by their hashes."""
 
 from collections.abc import Sequence
 from contextlib import suppress
@@ -26,7 +26,7 @@ _NO_FIRMWARE: Final = tree_identity(Tree(files=(), newest_change=0))
 
 
 def kept_sources(host: Host, boot_set: BootSet) -> Sources:
-    """Return where the vault has the parts of a boot set, whole or not, without its manifest."""
+    """Return where the vault has the parts of a boot set, intact or not, without its manifest."""
     folder = f"{boot_sets(host)}/{boot_set.fingerprint}"
     count = 0
     with suppress(OSError):  # a folder that cannot be listed has lost all that was in it
@@ -43,7 +43,7 @@ def kept_sources(host: Host, boot_set: BootSet) -> Sources:
 def remaining(
     host: Host, boot_set: BootSet, places: Sequence[Sources], read: Cache
 ) -> Sources | Unknown:
-    """Return the first place of each part that is still whole; Unknown names the lost parts.
+    """Return the first place of each part that is still intact; Unknown names the lost parts.
 
     `read` caches the hashes of files that were read for this call. Older hashes must not be in it:
     a file can be damaged without a change of its time stamps.

@@ -11,10 +11,10 @@ from trialboot.loaders.menu_files import KEPT_FIRMWARE, boot_sets
 
 MEBIBYTE: Final = 1 << 20
 MOST: Final = 4096 * MEBIBYTE
-"""The most that the vault may use: more than two boot sets of a big distribution without links."""
+"""The vault's size limit: more than two boot sets of a big distribution, without links."""
 _FOLDERS: Final = 8 * MEBIBYTE
 """Size of the folders of linked trees: 1,500 folders of 4 KiB, and a little more."""
-_BESIDE: Final = MEBIBYTE
+_SMALL_FILES: Final = MEBIBYTE
 """Size of the other files that we write below /boot: manifest, second initrd, menu entry."""
 
 
@@ -24,7 +24,7 @@ def check_room(host: Host, place: str, needed: int) -> None:
     Links need no room. The folders and small files that come with each boot set are added here.
     Raises `VaultRoomError`.
     """
-    wanted = needed + (_FOLDERS if place == KEPT_FIRMWARE else _BESIDE)
+    wanted = needed + (_FOLDERS if place == KEPT_FIRMWARE else _SMALL_FILES)
     status = os.statvfs(host.path(place))
     free = status.f_bavail * status.f_frsize
     where = place if place == KEPT_FIRMWARE else place.rpartition("/")[0]
@@ -56,14 +56,14 @@ def check_share(host: Host, needed: int) -> None:
 
 
 def against_packages(good: Path, before: Path) -> str:
-    """Return why the boot set `before` leaves packages too little room; empty if it does not.
+    """Return why the boot set `before` leaves packages too little space; empty if it does not.
 
     It does if there is no room for another kernel and initrd as large as those of `good`, and
     deleting `before` would free some. Both are the folders that the boot loader reads.
     Raises `OSError`.
     """
     freed = _own_size(_statuses(before))
-    if freed <= _BESIDE:
+    if freed <= _SMALL_FILES:
         return ""
     status = os.statvfs(before)
     free, needed = status.f_bavail * status.f_frsize, sum(f.st_size for f in _statuses(good))

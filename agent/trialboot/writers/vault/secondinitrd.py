@@ -1,8 +1,8 @@
 """Writes the second initrd of a kept boot set, which mounts its firmware and modules at boot.
 
-It is compressed. systemd-boot puts initrds one behind the other without padding, and the kernel
-finds a plain archive only at a multiple of four bytes, but a compressed one anywhere
-(init/initramfs.c). Older versions wrote plain ones.
+It is compressed. systemd-boot concatenates initrds without padding, and the kernel finds a plain
+archive only at a multiple of four bytes, but a compressed one anywhere (init/initramfs.c). Older
+versions wrote plain ones.
 """
 
 import gzip
@@ -26,7 +26,7 @@ INITRAMFS: Final = "/usr/lib/trialboot/initramfs"
 """The files of the second initrd (packaging/initramfs)."""
 _DRACUT_HOOKS: Final = ("usr/lib/dracut/hooks/", "var/lib/dracut/hooks/")
 """Where dracut looks for hooks: up to release 101 in the first folder, from 110 on in the second.
-In between one is a link to the other. Later releases run a hook once that is in both."""
+In between one is a link to the other. Later releases run a hook only once if it is in both."""
 _PLAIN: Final = b"070701"
 _ALIGNMENT: Final = 4
 
@@ -58,7 +58,7 @@ def is_misplaced(host: Host, fingerprint: Fingerprint) -> bool:
 def compress_misplaced(host: Host, fingerprint: Fingerprint) -> None:
     """Compress a kept second initrd that `is_misplaced`. Raises `VaultError`.
 
-    After a power cut between the two files the boot set counts as damaged, and is kept anew.
+    After a power cut between the two writes, the boot set counts as damaged and is kept again.
     """
     with errors_as(VaultError):
         kept = read_manifest(host, fingerprint)
