@@ -66,7 +66,7 @@ class FirmwareFiles:
         Files below a link that leaves the tree are unknown, so the pattern itself is returned.
         """
         folder = _WILDCARD.split(pattern, maxsplit=1)[0].rpartition("/")[0]
-        real = self._real_folder(folder)
+        _, real = self._walk(folder)
         if real is None:
             return [pattern]
         rest = f"{real}{pattern[len(folder) :]}"
@@ -74,10 +74,6 @@ class FirmwareFiles:
         return [
             f"{folder}{path[len(real) :]}" for path in paths if path.count("/") == rest.count("/")
         ]
-
-    def _real_folder(self, folder: str) -> str | None:
-        """Return a folder as the tree has it; None if it lies outside."""
-        return self._walk(folder)[1]
 
     def _follow(self, path: str) -> tuple[str, ...]:
         passed, end = self._walk(path)

@@ -46,7 +46,8 @@ def _take_module(files: Files, host: Host, path: str) -> None:
     """
     source = Path(path)
     if source.suffix != ".py":
-        files.take_all([path] if path else [])
+        if path:
+            files.take(path)
         return
     tag = sys.implementation.cache_tag
     cached = host.path(str(source.parent / "__pycache__" / f"{source.stem}.{tag}.pyc"))
