@@ -1,8 +1,8 @@
-"""Reads what a host boots if systemd-boot cannot load a candidate: its file is gone, or refused.
+"""Reads what a host boots if systemd-boot cannot load a candidate (missing or rejected file).
 
 systemd-boot then returns to the firmware (src/boot/boot.c of https://github.com/systemd/systemd),
-which goes on with BootOrder. The one-shot is gone by then: if systemd-boot is started again, it
-boots the known-good.
+which continues with BootOrder. The one-shot is already deleted, so if systemd-boot is started
+again, it boots the known-good.
 """
 
 from typing import Final
@@ -18,24 +18,24 @@ from trialboot.loaders.raising import known
 from trialboot.loaders.systemd_boot_files import ESP_OR_BOOT, read_loader_info, read_settings
 
 _PROGRAM_LIMIT: Final = 4 << 20
-"""Bytes of a boot loader; systemd-boot has 160 KiB."""
+"""The maximum size of a boot loader, in bytes; systemd-boot is 160 KiB."""
 _CASE: Final = "if systemd-boot cannot load a candidate, the firmware"
 _BY_SETTING: Final = "write «reboot-on-error yes» into loader.conf"
 _BY_ORDER: Final = "put a second entry of systemd-boot behind the first one, with efibootmgr"
 
 
 def against_fallback(host: Host) -> tuple[str, ...]:
-    """Return what may boot instead of the known-good then, and what helps; empty if nothing."""
+    """Return a warning and a remedy if something other than the known-good may boot then."""
     info, settings = read_loader_info(host), read_settings(host)
     can_reboot = isinstance(info, str) and can_reboot_on_error(info)
     if can_reboot and isinstance(settings, str) and reboots_on_error(settings):
         return ()
-    why = _goes_on_with(host)
+    why = _next_action(host)
     return (f"{_CASE} {why}: {_BY_SETTING if can_reboot else _BY_ORDER}",) if why else ()
 
 
-def _goes_on_with(host: Host) -> str:
-    """Return what the firmware does then; empty if it starts the same systemd-boot again."""
+def _next_action(host: Host) -> str:
+    """Return what the firmware does next; empty if it starts the same systemd-boot again."""
     try:
         order, current = known(read_numbers(host)), read_number(host, "BootCurrent")
         options = read_options(host)

@@ -24,14 +24,17 @@ _VERSION: Final = "/proc/version"
 _U_BOOT: Final = "u-boot"
 _STARTED_BY: Final = "/proc/sys/kernel/bootloader_type"
 _SYSLINUX: Final = tuple(f"{number}\n" for number in range(0x30, 0x40))
-"""It reads extlinux.conf as U-Boot does (Documentation/arch/x86/boot.rst, type_of_loader)."""
+"""The loader ids of SYSLINUX, which reads extlinux.conf as U-Boot does.
+
+See type_of_loader in Documentation/arch/x86/boot.rst.
+"""
 _LIMIT: Final = 256 * 1024
 
 
 def is_without_grub(host: Host) -> bool:
     """Return whether there is such a menu, and GRUB cannot have started this kernel.
 
-    Without UEFI only PCs have a GRUB, and their kernels tell what has started them.
+    Without UEFI, only PCs have GRUB, and their kernels report which loader started them.
     """
     menus = (is_there(host, path) for paths in _READERS for path in paths)
     started_by = read_text(host.path(_STARTED_BY), _STARTED_BY, limit=_LIMIT)
@@ -40,7 +43,7 @@ def is_without_grub(host: Host) -> bool:
 
 @answering
 def read_board_menu(host: Host) -> Menu | None:
-    """Return the menu of a board; None if this host is none, as far as its files tell."""
+    """Return the menu of a board; None if the host's files do not indicate one."""
     if is_there(host, FIRMWARE):
         return None
     for paths, read in _READERS.items():
@@ -58,7 +61,7 @@ def _read(host: Host, path: str) -> str:
 
 
 def _find_running(host: Host, menu: Menu) -> str:
-    """Return the first entry whose kernel is named after the one that runs; or empty.
+    """Return the first entry whose kernel is named after the running release, or empty.
 
     Entries for several kernels mostly have the same arguments.
     """
@@ -69,7 +72,7 @@ def _find_running(host: Host, menu: Menu) -> str:
 
 
 def _is_named(host: Host, kernel: str, release: str) -> bool:
-    """Return whether a kernel's file is named after a release, also behind /vmlinuz.old."""
+    """Return whether a kernel's file or link target (/vmlinuz.old) is named after a release."""
     places = (place for place in (f"/boot{kernel}", kernel) if is_there(host, place))
     names = (kernel, *(os.path.realpath(host.path(place)) for place in places))
     return any(name.endswith(f"-{release}") for name in names)
@@ -126,7 +129,7 @@ def _first(host: Host, folder: str, prefix: str, names: tuple[str, ...]) -> str:
 
 
 def _place(folder: str, prefix: str, name: str) -> str:
-    """Return the host's path of a file; a name with a slash before it takes no prefix."""
+    """Return the host's path of a file; a name with a leading slash gets no prefix."""
     return f"{folder}{name}" if name.startswith("/") else f"{folder}/{prefix}{name}"
 
 
@@ -134,4 +137,4 @@ _READERS: Final[Mapping[tuple[str, ...], Callable[[Host, str], Menu | Unknown | 
     CONFIG_TXT: _read_pi,
     EXTLINUX_CONF: _read_extlinux,
 }
-"""For each boot loader the places of its menu, and what reads it. The first menu counts."""
+"""The paths of each boot loader's menu, and its reader. The first menu found is used."""

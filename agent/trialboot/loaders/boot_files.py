@@ -1,4 +1,4 @@
-"""Names the files that boot loaders read, and reads small ones: size and number are limited."""
+"""Names the files that boot loaders read, and reads small ones, with limits on size and number."""
 
 import os
 import stat
@@ -20,7 +20,7 @@ GRUB_ENVIRONMENT: Final = f"{GRUB_FOLDER}/grubenv"
 OTHER_GRUB_CFG: Final = "/boot/grub2/grub.cfg"
 OTHER_GRUB_ENVIRONMENT: Final = "/boot/grub2/grubenv"
 BOOT_SETS: Final = "/boot/trialboot"
-"""One folder for each kept boot set, by fingerprint; `boot_sets` knows it for systemd-boot."""
+"""One folder for each kept boot set, by fingerprint; for systemd-boot, see `boot_sets`."""
 ENTRIES: Final = "loader/entries"
 _ENTRIES_LIMIT: Final = 4 * 1024 * 1024
 BLOCK_LIMIT: Final = 64 * 1024
@@ -28,7 +28,7 @@ FIRMWARE: Final = "/sys/firmware/efi"
 
 
 def is_there(host: Host, path: str) -> bool:
-    """Return whether a path of a menu exists; False also for text that is no valid path."""
+    """Return whether a path of a menu exists; False also for text that is not a valid path."""
     try:
         return host.exists(path)
     except OSError:
@@ -62,7 +62,7 @@ def read_environment(host: Host, path: str = GRUB_ENVIRONMENT) -> dict[str, str]
 
 
 def read_block(host: Host, path: str) -> dict[str, str] | Unknown:
-    """Read a block that we write: only GRUB's own layout is known. Raises `OSError`."""
+    """Read a block that we write; only GRUB's own layout is accepted. Raises `OSError`."""
     place = host.path(path)
     try:
         status = os.lstat(place)
@@ -121,7 +121,7 @@ def named_files(
 
 
 def names_in(host: Host, folder: str, ending: str) -> list[str] | Unknown:
-    """Return the names of the files in a folder, one more than `COUNT_LIMIT` at most."""
+    """Return the names of the files in a folder, at most `COUNT_LIMIT` + 1."""
     try:
         with os.scandir(host.path(folder)) as entries:
             names = (e.name for e in entries if e.name.lower().endswith(ending) and e.is_file())

@@ -26,7 +26,7 @@ _LOADERS: Final[Mapping[str, Callable[[Host], Loader]]] = MappingProxyType(
 )
 
 NO_ENTRY: Final = "the boot menu has no entry: is its partition mounted?"
-"""Said of systemd-boot, which is known by its variables also without its files."""
+"""The reason for an empty menu: systemd-boot is detected by its variables, even without files."""
 
 
 def is_controlled(menu: Menu) -> bool:
@@ -39,11 +39,11 @@ def loader_of(host: Host, menu: Menu | Unknown) -> Loader | Unknown:
     if isinstance(menu, Unknown):
         return menu
     if not is_controlled(menu):
-        told = (
+        message = (
             f"the boot loader is {menu.loader}: its menu is read and not controlled yet, "
             "so this host stays in observe mode"
         )
-        return Unknown(f"{told}; {menu.untried}" if menu.untried else told)
+        return Unknown(f"{message}; {menu.untried}" if menu.untried else message)
     return _LOADERS[menu.loader](host)
 
 
@@ -61,7 +61,7 @@ def read_loader(host: Host) -> tuple[Loader, Menu] | Unknown:
 def loader_to_give_back(host: Host, menu: Menu | Unknown) -> Loader | Unknown:
     """Return the loader that may have an entry of ours, even if its menu is not understood.
 
-    A host must not stay on its known-good because somebody wrote a line that we cannot follow.
+    A host must not be stuck on its known-good because somebody added a line that we cannot parse.
     """
     if isinstance(menu, Menu):
         return loader_of(host, menu)

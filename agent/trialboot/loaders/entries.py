@@ -17,7 +17,7 @@ from trialboot.loaders.raising import known, naming
 
 
 def check_owner(menu: Menu | Unknown, loader: str) -> None:
-    """Raise `LoaderError` if the menu belongs to another loader, as far as it is understood."""
+    """Raise `LoaderError` if the menu is understood and belongs to another loader."""
     if isinstance(menu, Menu) and menu.loader != loader:
         raise LoaderError(f"the boot loader is {menu.loader}, not {loader}")
 
@@ -56,11 +56,11 @@ def check_bootable(host: Host, entry: MenuEntry) -> None:
 
 
 def against_kernel(host: Host, menu: Menu, entry: EntryId) -> tuple[str, ...]:
-    """Return why the kernel of an entry cannot be whole; empty if nothing tells.
+    """Return a reason if the kernel of an entry is truncated; empty if there is no sign of it.
 
-    A full disk or a power cut leaves such files. Some boot loaders start one, and it stands still
-    without a panic. Others refuse it, and wait at their menu or return to the firmware. A file
-    that is missing or cannot be read is reported by all who need it.
+    A full disk or a power cut leaves such files. Some boot loaders start such a kernel, and it
+    hangs without a panic. Others reject it, and wait at their menu or return to the firmware. A
+    missing or unreadable file is reported by the code that needs it.
     """
     named = next((each.kernel for each in menu.entries if each.id == entry), "")
     place = host_path(host, named)
@@ -79,7 +79,7 @@ def against_kernel(host: Host, menu: Menu, entry: EntryId) -> tuple[str, ...]:
 
 
 def check_reached(menu: Menu, entry: EntryId) -> None:
-    """Raise `LoaderError` if the loader would boot another entry than this one."""
+    """Raise `LoaderError` if the loader would boot a different entry."""
     reached = known(next_entry(menu))
     if reached.entry.id != entry:
         raise LoaderError(
@@ -89,7 +89,7 @@ def check_reached(menu: Menu, entry: EntryId) -> None:
 
 @contextmanager
 def replaced_file(path: Path, content: bytes) -> Iterator[None]:
-    """Write the file of the known-good's entry; restore it if a check of the menu fails then."""
+    """Write the known-good's entry file; restore the old one if the `with` block fails."""
     before = path.read_bytes() if path.exists() else None
     with naming(str(path)):
         if before != content:

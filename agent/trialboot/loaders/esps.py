@@ -1,8 +1,8 @@
 """Finds the ESPs of this host, and the GRUB that the firmware has started from one.
 
-An ESP may be on a RAID1. Metadata 1.0 and 0.90 are at the end of a member (md(4)): the file system
-begins where the member does, so each member looks like a plain ESP. A write by GRUB would reach
-only one of them.
+An ESP may be on a RAID1. Metadata 1.0 and 0.90 is stored at the end of a member (md(4)): the file
+system begins where the member does, so each member looks like a plain ESP. A write by GRUB would
+reach only one of them.
 """
 
 from collections.abc import Sequence
@@ -20,7 +20,7 @@ from trialboot.loaders.systemd_boot_files import ESP_OR_BOOT
 
 _AT_END: Final = frozenset({"1.0", "0.90"})
 _FALLBACK: Final = "fb"
-"""shim starts it from the removable path, and it starts what a `BOOTX64.CSV` names."""
+"""shim starts this program from the removable path; it starts what `BOOTX64.CSV` names."""
 
 
 def is_on_array(host: Host, folder: str) -> bool:
@@ -111,7 +111,7 @@ class StartedImage(NamedTuple):
 def read_image(host: Host) -> StartedImage | Unknown:
     """Return the GRUB that has started this boot.
 
-    After a boot through an entry of ours, or one that is gone, it is that of the boot order.
+    If the boot entry was ours or no longer exists, return the GRUB that the boot order leads to.
     """
     try:
         started = read_started(host)
@@ -127,16 +127,19 @@ def read_image(host: Host) -> StartedImage | Unknown:
 
 
 def read_esps(host: Host) -> list[Esp]:
-    """Return the ESPs that are mounted where a host has its own."""
+    """Return the ESPs that are mounted at the usual mount points."""
     mounts = [m for m in known_mounts(host) if m.place in ESP_OR_BOOT and m.file_system == "vfat"]
     found = [(mount, partitions_of(host, mount)) for mount in mounts]
-    return [Esp(mount, () if isinstance(those, Unknown) else those) for mount, those in found]
+    return [
+        Esp(mount, () if isinstance(partitions, Unknown) else partitions)
+        for mount, partitions in found
+    ]
 
 
 def esp_of(option: LoadOption, esps: Sequence[Esp]) -> Esp | None:
     """Return the ESP that an entry starts from; None if it is not mounted.
 
-    An entry without a partition is one that the firmware has made for a whole disk.
+    An entry without a partition is one that the firmware has created for a whole disk.
     """
     if option.by_network:
         return None

@@ -1,4 +1,4 @@
-"""Reads the entries of UEFI's own boot menu, and which of them runs, is next, or is in its order.
+"""Reads the entries of UEFI's own boot menu, and BootCurrent, BootNext and BootOrder.
 
 All functions raise `OSError`. Without UEFI there are no entries.
 """
@@ -42,18 +42,18 @@ def read_number(host: Host, variable: str) -> int | Unknown | None:
 
 
 def read_numbers(host: Host) -> tuple[int, ...] | Unknown:
-    """Return BootOrder. A number may be there twice, and may have no entry."""
+    """Return BootOrder. A number may appear twice, and may have no entry."""
     return parse_order(efivariables.read(host, "BootOrder") or b"")
 
 
 def read_started(host: Host) -> FirmwareEntry | None:
-    """Return the entry of this boot; None if it is ours or gone."""
+    """Return the entry of this boot; None if it is ours or no longer exists."""
     number = read_number(host, "BootCurrent")
     return _read_entry(host, number) if isinstance(number, int) else None
 
 
 def read_order(host: Host) -> Iterator[FirmwareEntry]:
-    """Yield the entries of the boot order but ours."""
+    """Yield the entries of the boot order, except ours."""
     numbers = read_numbers(host)
     for number in () if isinstance(numbers, Unknown) else dict.fromkeys(numbers):
         entry = _read_entry(host, number)

@@ -14,7 +14,7 @@ from trialboot.loaders.firmware_entries import FirmwareEntry, read_order, read_s
 def read_boot_order(host: Host) -> BootOrder | None:
     """Return what the firmware has started, and what it may start instead.
 
-    None without UEFI, and if the entry of this boot is ours or gone.
+    None without UEFI, and if the entry of this boot is ours or no longer exists.
     """
     try:
         started = read_started(host)
@@ -26,8 +26,8 @@ def read_boot_order(host: Host) -> BootOrder | None:
         return None
     # An entry that is not in the order was picked for this boot only.
     place = (*numbers, started.number).index(started.number)
-    before = _others(host, order[:place], started, esps)
-    after = _others(host, order[place:], started, esps)
+    before = _other_grubs(host, order[:place], started, esps)
+    after = _other_grubs(host, order[place:], started, esps)
     servers = (e for e in order[:place] if e.option.by_network and e.option.attributes & ACTIVE)
     unmounted = started.option.partition if esp_of(started.option, esps) is None else None
     return BootOrder(
@@ -41,10 +41,10 @@ def read_boot_order(host: Host) -> BootOrder | None:
     )
 
 
-def _others(
+def _other_grubs(
     host: Host, entries: Sequence[FirmwareEntry], started: FirmwareEntry, esps: Sequence[Esp]
 ) -> Iterator[FirmwareEntry]:
-    """Yield the entries that start another GRUB than that of this boot, if its file is there."""
+    """Yield the entries that start a different GRUB than this boot's, if its file exists."""
     own = esp_of(started.option, esps)
     for entry in entries:
         option = entry.option

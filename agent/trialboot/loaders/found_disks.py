@@ -1,4 +1,4 @@
-"""Finds file systems as GRUB does, and tells which entries of its menu load files of this host."""
+"""Finds file systems as GRUB does, and checks which menu entries load files of this host."""
 
 import re
 from collections import defaultdict
@@ -26,9 +26,9 @@ from trialboot.loaders.boot_files import known_mounts
 
 _PARTITIONS: Final = "/sys/class/block"
 _NO_DISKS: Final = ("loop", "nbd", "rbd")
-"""GRUB does not see them: images of other machines may be attached as such."""
+"""Devices that GRUB does not see. Disk images of other machines may be attached as these."""
 _PARTITION: Final = regex(r"(hd\d+),(?:gpt|msdos)?(\d+)", re.ASCII)
-"""GRUB takes `hd0,2` for `hd0,gpt2` too."""
+"""GRUB treats `hd0,2` and `hd0,gpt2` as the same partition."""
 _WITH_ID: Final = ("(lvm", "(mduuid/", "(cryptouuid/")
 """GRUB's names for volumes and arrays: they do not depend on the order of the disks."""
 _ENCODED: Final = regex(rb"\\x([0-9a-f]{2})")
@@ -63,7 +63,7 @@ def disk_of(host: Host, mount: Mount) -> Path | None:
 
 
 def words_of(host: Host, mount: Mount) -> Mapping[str, str]:
-    """Return udev's words for a file system, also for btrfs, which has a device of its own."""
+    """Return udev's properties of a file system, even for btrfs with its own device number."""
     words = udev_words(host, mount.device)
     if isinstance(words, Unknown) and mount.source.startswith("/dev/"):
         name = device_name(str(host.path(mount.source).resolve()))
@@ -88,7 +88,7 @@ def _has_number(host: Host, mount: Mount, number: str, disk: Path | None) -> boo
 
 
 def read_twin(host: Host) -> str:
-    """Return the device with a copy of the file system of /boot: `/dev/sdb2`; else empty.
+    """Return a device with a clone of the /boot file system, such as `/dev/sdb2`, or empty.
 
     Only plain partitions are compared: the members of an array, and the paths to one disk, have
     the same content by design.
@@ -103,12 +103,12 @@ def read_twin(host: Host) -> str:
         own = host.path(f"/sys/dev/block/{home.device}").resolve()
         partitions = sorted(host.path(_PARTITIONS).glob("*/partition"))
         others = (file.parent for file in partitions if file.parent.resolve() != own)
-        return next((device_path(each.name) for each in others if _has(host, each, uuid)), "")
+        return next((device_path(each.name) for each in others if _has_uuid(host, each, uuid)), "")
     except OSError:  # a disk is being taken out
         return ""
 
 
-def _has(host: Host, partition: Path, uuid: str) -> bool:
+def _has_uuid(host: Host, partition: Path, uuid: str) -> bool:
     """Return whether a partition that GRUB may see has a file system with this UUID."""
     if partition.name.startswith(_NO_DISKS) or any(partition.glob("holders/*")):
         return False
@@ -123,10 +123,10 @@ def _has(host: Host, partition: Path, uuid: str) -> bool:
 
 
 def without_other_disks(host: Host, menu: Menu) -> Menu:
-    """Put in doubt the entries whose files lie on a file system that is not this host's.
+    """Put in doubt the entries whose files are on a file system that is not this host's.
 
-    That of the first entry counts as its own where its ids are not known, and where no entry has
-    an id: all name a device or a file.
+    The first entry's file system is assumed to be the host's if the host's ids are unknown, or if
+    no entry uses an id because all name a device or a file.
     """
     mounts = {mount.device for mount in known_mounts(host) if mount.place in {"/", "/boot"}}
     found = {device: udev_words(host, device) for device in mounts}
@@ -143,7 +143,7 @@ def without_other_disks(host: Host, menu: Menu) -> Menu:
 
     def is_own(entry: MenuEntry) -> bool:
         if entry.disk in partitions:
-            # Only some GRUBs search for a partition; the others stay with the device before it.
+            # Only some GRUBs search for a partition; the others keep the device set before.
             return not entry.hint[0] or _device(entry.hint[0]) in devices
         return entry.disk in own or _device(entry.disk) in devices
 
@@ -161,8 +161,8 @@ def without_other_disks(host: Host, menu: Menu) -> Menu:
 def _own_devices(host: Host, entries: Sequence[MenuEntry], own: Mapping[str, str]) -> set[str]:
     """Return GRUB's names of the devices that certainly hold a file system of this host.
 
-    The menu itself tells them: grub-mkconfig writes a device before each search. `own` has the
-    names by which a search finds file systems of this host, each with the file system that it is.
+    The names come from the menu: grub-mkconfig writes a device before each search. `own` maps each
+    search key of this host to the file system that it identifies.
     """
     names = defaultdict(set)
     for device, disk in {entry.hint for entry in entries if all(entry.hint)}:
@@ -170,14 +170,14 @@ def _own_devices(host: Host, entries: Sequence[MenuEntry], own: Mapping[str, str
     ours = [names.pop(system, set()) for system in set(own.values())]
     others = set(chain.from_iterable(names.values()))
     agreed = set(chain.from_iterable(devices for devices in ours if len(devices) == 1))
-    return {device for device in agreed - others if _is_only_one(host, device)}
+    return {device for device in agreed - others if _is_unambiguous(host, device)}
 
 
-def _is_only_one(host: Host, device: str) -> bool:
+def _is_unambiguous(host: Host, device: str) -> bool:
     """Return whether no other disk can have this name at the next boot.
 
-    The firmware numbers the disks, and the hint is a guess of that: it is sure where a single disk
-    has a partition with this number.
+    The firmware numbers the disks, and the hint only guesses that order. It is certain if only one
+    disk has a partition with this number.
     """
     if device.startswith(_WITH_ID):
         return True
@@ -196,7 +196,7 @@ def _device(name: str) -> str:
 
 
 def _label_of(words: Mapping[str, str]) -> str:
-    """Return the label of a file system; udev's plain one has `_` for a blank."""
+    """Return the label of a file system; udev's unencoded label has `_` for a blank."""
     encoded = words.get("ID_FS_LABEL_ENC", "").encode("utf-8", "surrogateescape")
     label = _ENCODED.sub(lambda match: bytes.fromhex(match[1].decode()), encoded)
     return label.decode("utf-8", "surrogateescape") or words.get("ID_FS_LABEL", "")

@@ -41,12 +41,12 @@ _OTHER_DEFAULT: Final = (
     "its default to GRUB_DEFAULT, and run update-grub"
 )
 _OUR_ENTRY: Final = f"menuentry_id_option '{KNOWN_GOOD}'"
-"""What only the entry of 09_trialboot has in the text of a menu."""
+"""Text that appears in a menu only in the entry of 09_trialboot."""
 _XFS: Final = "GRUB does not replay the log of xfs: a change may be seen some time later"
 
 
 class Grub(Loader):
-    """The GRUB of a host. Writes are whole, durable, and read back."""
+    """The GRUB of a host. Writes are atomic, durable, and read back."""
 
     name: ClassVar[str] = GRUB
 
@@ -75,13 +75,13 @@ class Grub(Loader):
         return obstacles(menu, known)
 
     def forget_once(self) -> None:
-        """Delete a one-shot from all carriers. Raises `LoaderError` if one may be out of reach."""
+        """Delete a one-shot from all carriers. Raises `LoaderError` if one may still be set."""
         self.block.forget()
         for carrier in other_carriers(self.host, read_menu(self.host)):
             carrier.forget()
         menu = read_menu(self.host)
         if isinstance(menu, Menu) and has_once(menu):
-            # Without a doubt: its disk gave an error a moment ago.
+            # If `once_doubt` is empty, the carrier's disk returned an error a moment ago.
             raise LoaderError(menu.once_doubt or f"«{menu.once}» is still set to boot once")
 
     @property
@@ -97,18 +97,18 @@ class Grub(Loader):
         script = with_carrier(format_for_grub(kept), words)
         menu = read_menu(self.host)
         is_edited = isinstance(menu, Menu) and bool(own_entry.edits(self.host, menu, kept))
-        self._make_entry(menu, kept.boot_set.fingerprint, script, anew=is_edited)
+        self._make_entry(menu, kept.boot_set.fingerprint, script, force=is_edited)
         return KNOWN_GOOD
 
     def remove(self) -> None:
-        """Restore the host's own menu and default, also the default that it had saved."""
+        """Restore the host's own menu and default, including its saved default."""
         for carrier in other_carriers(self.host, read_menu(self.host)):
             carrier.remove()
         self.block.give_back()
         path = self.host.path(KNOWN_GOOD_FILE)
         remove_durably(path)
         with naming(GRUB_CFG):
-            # Its text says so even if it cannot be parsed.
+            # Search the text, which works even if the menu cannot be parsed.
             has_entry = _OUR_ENTRY.encode() in self.host.path(GRUB_CFG).read_bytes()
         if has_entry:
             self._regenerate(Fingerprint(""))
@@ -154,15 +154,16 @@ class Grub(Loader):
         fingerprint: Fingerprint,
         script: bytes,
         *,
-        anew: bool = False,
+        force: bool = False,
     ) -> bool:
         """Write the file for 09_trialboot and generate the menu; on failure restore the file.
 
-        Without `anew` nothing happens if both are there. Return whether anything was written.
+        Without `force`, nothing happens if both are up to date. Return whether anything was
+        written.
         """
         path = self.host.path(KNOWN_GOOD_FILE)
         before = path.read_bytes() if path.exists() else None
-        if before == script and not anew and self._is_installed(present, fingerprint):
+        if before == script and not force and self._is_installed(present, fingerprint):
             return False
         if before is None and isinstance(present, Menu) and not present.known_good:
             self._keep_own_menu(fingerprint)
@@ -171,7 +172,7 @@ class Grub(Loader):
         return True
 
     def _update_carrier(self, menu: Menu) -> Menu:
-        """Make the menu read one-shots from the present carrier: its partition may be new."""
+        """Make the menu read one-shots from the current carrier: its partition may be new."""
         carrier = carrier_for(self.host)
         path = self.host.path(KNOWN_GOOD_FILE)
         if isinstance(carrier, Unknown) or not menu.known_good or not path.exists():
@@ -188,10 +189,11 @@ class Grub(Loader):
         return True
 
     def _regenerate(self, fingerprint: Fingerprint) -> None:
-        """Generate grub.cfg beside the old one, check it, and rename it into place.
+        """Generate grub.cfg next to the old one, check it, and rename it into place.
 
         grub-mkconfig writes its output in place (`cat >`): after a power cut half of it would be
-        missing. If somebody else's update-grub has written meanwhile, the draft is made again.
+        missing. If another update-grub has written grub.cfg meanwhile, the draft is generated
+        again.
         """
         with drafting(self.host) as draft:
             is_published = False
@@ -206,9 +208,8 @@ class Grub(Loader):
     ) -> Menu | Unknown:
         """Generate a menu, check it and return it.
 
-        Titles are in the language in which the menu is made, and a default may be a title. So the
-        menu is made in the host's language first, and in others until the host's own default is
-        what it was.
+        Titles depend on the locale, and a default may be a title. The menu is therefore generated
+        in the host's locale first, then in others, until the host's own default is unchanged.
         """
         made: Menu | Unknown = present
         for words in (*(["env", *locale] for locale in languages(self.host)), []):
@@ -226,7 +227,7 @@ class Grub(Loader):
         return made
 
     def _keep_own_menu(self, known_good: Fingerprint) -> None:
-        """Keep the host's own menu, before one of ours takes its place for the first time."""
+        """Keep the host's own menu, before ours replaces it for the first time."""
         with drafting(self.host) as draft:
             present = read_menu(self.host)
             made = self._make(draft, Fingerprint(""), present)
@@ -262,13 +263,13 @@ class Grub(Loader):
             )
 
     def _check_written(self, menu: Menu | Unknown) -> None:
-        """Raise `LoaderError` if the known-good's entry in a draft is not as we have told it."""
+        """Raise `LoaderError` if the known-good's entry in a draft differs from known-good.sh."""
         for why in own_entry.edits_in_draft(self.host, menu) if isinstance(menu, Menu) else ():
             raise LoaderError(f"grub-mkconfig: the known-good is not as it was kept, {why}")
 
 
 def _boots_as(present: Menu | Unknown, made: Menu | Unknown) -> bool:
-    """Return whether the host's own default boots the same kernel; also if it is not known now."""
+    """Return whether the host's default boots the same kernel; True if `present` is unknown."""
     return isinstance(present, Unknown) or _wanted_kernel(made) == _wanted_kernel(present)
 
 

@@ -1,8 +1,8 @@
-"""Writes GRUB with entries from `loader/entries` (Fedora, RHEL): its block, and our entry.
+"""Writes the environment block and our entry for GRUB with `loader/entries` (Fedora, RHEL).
 
 It follows documentation and source: grub-core/commands/blscfg.c of
 https://github.com/rhboot/grub2, and grubby and kernel-install's 20-grub.install, which write the
-same environment block. It was not tried on a real host of that kind; `protection` says so.
+same environment block. It was not tried on a real host of that kind; `protection` reports that.
 """
 
 from collections.abc import Mapping
@@ -47,8 +47,8 @@ from trialboot.loaders.one_shots.second_block import forget_second_once
 from trialboot.loaders.raising import known, naming
 
 _ENTRY: Final = f"/boot/{ENTRIES}/{KNOWN_GOOD}.conf"
-_LINKS: Final = 8
-"""Largest number of links in a row that are followed; real hosts have one, to the ESP."""
+_MAX_LINKS: Final = 8
+"""The maximum number of chained links to follow; real hosts have one, to the ESP."""
 _UNTRIED: Final = (
     "GRUB with boot entries is written from its documentation and was not tried on a real host: "
     "try a rollback by hand first"
@@ -65,7 +65,7 @@ _UNLOADED: Final = (
 
 
 class GrubBls(Loader):
-    """The GRUB of a host with boot entries. Writes are whole, durable, and read back."""
+    """The GRUB of a host with boot entries. Writes are atomic, durable, and read back."""
 
     name: ClassVar[str] = GRUB_BLS
 
@@ -101,7 +101,7 @@ class GrubBls(Loader):
         return KNOWN_GOOD
 
     def remove(self) -> None:
-        """Restore the host's own menu and default, also the default that it had saved."""
+        """Restore the host's own menu and default, including its saved default."""
         check_owner(read_menu(self.host), GRUB_BLS)
         give_back(self.host, self._block())
         path = self.host.path(_ENTRY)
@@ -123,7 +123,7 @@ class GrubBls(Loader):
     def _find_block(self) -> str | Unknown:
         """Return the path of the block: with UEFI /boot/grub2 has a link to the ESP."""
         path = Path(OTHER_GRUB_ENVIRONMENT)
-        for _ in range(_LINKS):
+        for _ in range(_MAX_LINKS):
             on_host = self.host.path(str(path))
             if not on_host.is_symlink():
                 return str(path)

@@ -1,6 +1,7 @@
-"""Takes words of the known-good's entry out of other boot entries, and tells where else they are.
+"""Removes the known-good's kernel arguments from other boot entries, and reports other copies.
 
-The plugin of kernel-install does the same at once; it may not have been there then.
+The kernel-install plugin removes them immediately, but it may not have been installed when an
+entry was created.
 """
 
 from collections.abc import Iterator
@@ -28,7 +29,7 @@ _IMAGES: Final = "EFI/Linux"
 
 
 def clean_entries(host: Host) -> tuple[str, ...]:
-    """Remove the words from all boot entries but our own; return which entries had them.
+    """Remove the arguments from all boot entries except ours; return the changed files.
 
     Raises `LoaderError`.
     """
@@ -58,7 +59,7 @@ def _clean(host: Host, path: str) -> bool:
 
 
 def find_copies(host: Host) -> tuple[str, ...]:
-    """Return a sentence for each file that has such words and is not ours to write."""
+    """Return a message for each file that has these arguments and that we must not write."""
     return (*_in_settings(host), *_in_images(host))
 
 

@@ -30,7 +30,7 @@ class Loader(ABC):
 
     host: Host
     name: ClassVar[str]
-    """What its menu calls it."""
+    """The value of `Menu.loader` for this loader."""
 
     def state(self) -> Menu:
         """Return the menu, its default and its one-shot as they are on disk now."""
@@ -39,7 +39,7 @@ class Loader(ABC):
         return menu
 
     def make_default(self, entry: EntryId) -> None:
-        """Boot this entry from now on; what the host had set is kept beside it."""
+        """Boot this entry from now on; the host's own setting is saved."""
         menu = self.state()
         wanted = listed(menu, entry)
         check_bootable(self.host, wanted)
@@ -68,22 +68,22 @@ class Loader(ABC):
 
     @abstractmethod
     def _one_shot(self) -> tuple[str, tuple[str, ...]]:
-        """Return what carries a one-shot, in an operator's words, and why none can be set."""
+        """Return a description of the one-shot's carrier, and why no one-shot can be set."""
 
     def _against_entry(self, _menu: Menu, _entry: EntryId) -> Iterable[str]:
-        """Return what else is against booting this entry once."""
+        """Return further reasons why this entry cannot be booted once."""
         return ()
 
     @abstractmethod
     def _notes(self, menu: Menu, carrier: str) -> tuple[str, ...]:
-        """Return what an operator should know of this protection."""
+        """Return notes for the operator about this protection."""
 
     @abstractmethod
     def _set_default(self, menu: Menu, entry: MenuEntry) -> None: ...
 
     @abstractmethod
     def _set_once(self, menu: Menu, entry: MenuEntry) -> None:
-        """Write the one-shot, unless something is against it."""
+        """Write the one-shot. Overrides call this base method first, to raise on an obstacle."""
         for why in self.against(menu, entry.id):
             raise LoaderError(why)
 

@@ -1,7 +1,7 @@
-"""Writes known-good.sh, which says what the known-good entry boots.
+"""Writes known-good.sh, which records what the known-good entry boots.
 
 The package managers' hook reads it with any loader, to restore the known-good's modules before the
-next reboot. /etc/grub.d/09_trialboot makes GRUB's entry from it, if it names a kernel.
+next reboot. /etc/grub.d/09_trialboot generates GRUB's entry from it, if it names a kernel.
 """
 
 import shlex

@@ -1,6 +1,6 @@
 """Reads the boot menu of this host from its files, for the snapshot and for the loaders.
 
-The loader is known from its own variable (LoaderInfo), or else from the files in /boot.
+The loader is detected from its own variable (LoaderInfo), or otherwise from the files in /boot.
 """
 
 import os
@@ -63,10 +63,10 @@ _ENVIRONMENTS: Final = {
     GRUB_CFG: GRUB_ENVIRONMENT,
     **dict.fromkeys((OTHER_GRUB_CFG, _ON_ESP), OTHER_GRUB_ENVIRONMENT),
 }
-"""The environment block of each menu; that of another menu is beside it."""
+"""The environment block of each menu; any other menu has its block next to it."""
 _PROXMOX: Final = "/etc/kernel/proxmox-boot-uuids"
 """proxmox-boot-tool copies kernels and a menu to the partitions that are listed here."""
-_SOURCED_AT_MOST: Final = 200
+_MAX_SOURCED: Final = 200
 """SLES and openSUSE have a file for each snapshot, and may keep a hundred."""
 _BOOT: Final = "/boot"
 _ZFS: Final = "zfs"
@@ -151,8 +151,8 @@ def host_path(host: Host, path: str) -> str | Unknown:
 def main_initrd(host: Host, entry: MenuEntry) -> str | Unknown:
     """Return the path of an entry's largest initrd; empty if it has none.
 
-    Others, before it or after it, add microcode, modules or a few files (GRUB_EARLY_INITRD_LINUX,
-    tuned).
+    The other initrds, before or after it, add microcode, modules or a few files
+    (GRUB_EARLY_INITRD_LINUX, tuned).
     """
     sizes: dict[str, int] = {}
     for path in entry.initrds:
@@ -167,7 +167,7 @@ def main_initrd(host: Host, entry: MenuEntry) -> str | Unknown:
 
 
 def _in_subvolumes(mounts: Sequence[Mount], path: str) -> Iterator[str]:
-    """Return the paths on this host of a file that is named from the root of its file system."""
+    """Yield the paths on this host of a file that is named from the root of its file system."""
     for mount in mounts:
         if mount.place in {"/", "/boot"} and path.startswith(f"{mount.root}/"):
             yield f"{mount.place.rstrip('/')}{path[len(mount.root) :]}"
@@ -190,7 +190,7 @@ def _read_grub(host: Host, cfg: str) -> Menu | Unknown:
 
 
 def read_instead(host: Host) -> Instead | None:
-    """Return what GRUB reads instead of the host's own menu; None if it reads that one."""
+    """Return the menu that GRUB reads instead of the host's own; None if there is none."""
     cfg = _loader(host)
     if isinstance(cfg, Unknown) or cfg == SYSTEMD_BOOT or is_there(host, _PROXMOX):
         return None
@@ -201,7 +201,7 @@ def read_instead(host: Host) -> Instead | None:
 def _followed(host: Host, cfg: str) -> str | Instead:
     """Return the path of the menu that GRUB reads, or a menu that no tool of this host writes.
 
-    That is `cfg` where nothing else is certain.
+    The result is `cfg` unless GRUB certainly reads another menu.
     """
     other = read_other_menu(OwnMenu(host, cfg, host_path))
     if other is None or other.path in _GRUB_FILES:
@@ -211,7 +211,7 @@ def _followed(host: Host, cfg: str) -> str | Instead:
 
 
 def _described(host: Host, other: OtherMenu) -> str:
-    """Describe a menu by its place, and by what it boots if it is on this host."""
+    """Describe a menu by its location, and by what it boots if it is on this host."""
     if not other.path:
         return f"the menu of another system ({other.found_by}), to which {other.led_by} leads"
     menu = _read_cfg(host, other.path)
@@ -242,8 +242,8 @@ def parse_grub(host: Host, main: Script, environment: Mapping[str, str]) -> Menu
         for name in sourced_files(script.text):
             if name not in {each.name.partition(" ")[0] for each in scripts}:
                 scripts.append(_read_sourced(host, main.name, name))
-        if len(scripts) > _SOURCED_AT_MOST:
-            raise LoaderError(f"{main.name} sources more than {_SOURCED_AT_MOST} files")
+        if len(scripts) > _MAX_SOURCED:
+            raise LoaderError(f"{main.name} sources more than {_MAX_SOURCED} files")
         if sum(len(each.text) for each in scripts) > _CFG_LIMIT:
             raise LoaderError(f"{main.name} and what it sources have more than {_CFG_LIMIT} bytes")
     has_boot_entries = any(names_boot_entries(script.text) for script in scripts)
@@ -267,9 +267,9 @@ def _read_sourced(host: Host, cfg: str, name: str) -> Script:
 def _with_once(host: Host, menu: Menu, environment: Mapping[str, str]) -> Menu:
     """Return the menu with the one-shot of its carrier, if that is not GRUB's own block.
 
-    GRUB cannot write its own block there: a `next_entry` may stay in it for ever, and
-    09_trialboot ignores it. One in its second block, which GRUB can write, is followed. GRUB reads
-    the carrier also if its partition is not mounted here.
+    On such a host GRUB cannot write its own block, so a `next_entry` may stay there forever, and
+    09_trialboot ignores it. A `next_entry` in the second block, which GRUB can write, is obeyed.
+    GRUB reads the carrier even if its partition is not mounted here.
     """
     if menu.carrier is None:
         return menu

@@ -1,8 +1,8 @@
-"""Finds the menu that GRUB reads, if it is another one than the tools of this host write.
+"""Finds the menu that GRUB reads, if it is not the one that this host's tools write.
 
-With UEFI the way begins on the ESP, with a BIOS in the boot sectors of a disk. Only what is
-certain counts: if the ESP is not mounted, for instance, or may not be read, GRUB is taken to read
-the host's own menu.
+With UEFI the search starts on the ESP, with a BIOS in the boot sectors of a disk. Only certain
+results count: if the ESP is not mounted or not readable, for example, GRUB is assumed to read the
+host's own menu.
 """
 
 import errno
@@ -37,26 +37,26 @@ _SHIM_INSTALL: Final = "/usr/sbin/shim-install"
 """The tool of openSUSE and SLES."""
 
 Locate: TypeAlias = Callable[[Host, str], str | Unknown]
-"""Finds a file of this host by the path that GRUB has for it."""
+"""Maps a GRUB path to a path of this host."""
 _HEAD: Final = 4096
-"""Bytes of an image that hold all its headers."""
+"""The number of bytes at the start of an image that contain all its headers."""
 _SCRIPT_LIMIT: Final = 1024 * 1024
-_DEEPEST: Final = 5
-"""Scripts on the ESP that lead to one another: distributions have one."""
+_MAX_DEPTH: Final = 5
+"""The maximum length of a chain of scripts on the ESP; distributions have one script."""
 _DISKS: Final = "/sys/block"
 _NO_DISKS: Final = ("loop", "ram", "zram", "dm-", "md", "sr", "nbd", "rbd")
 """Block devices that no BIOS starts."""
 _PLATFORM: Final = "i386-pc/core.img"
 _PATCHED: Final = 2 * SECTOR
-"""What grub-install changes at the start of an image when it writes it to a disk."""
+"""The number of leading bytes that grub-install patches when it writes an image to a disk."""
 
 
 @dataclass(frozen=True, slots=True)
 class OtherMenu:
-    """A menu that GRUB reads instead of the host's own one."""
+    """A menu that GRUB reads instead of the host's own."""
 
     path: str
-    """On this host; empty if it is on another file system."""
+    """Its path on this host; empty if it is on another file system."""
     led_by: str
     """The file on the ESP that leads there, or has the menu itself; with a BIOS the disk."""
     found_by: str = ""
@@ -64,7 +64,7 @@ class OtherMenu:
 
 
 End: TypeAlias = OtherMenu | None
-"""Where the way of a GRUB ends: None for the host's own menu, and for what is not known."""
+"""The menu that GRUB reaches: None for the host's own menu, or if it is unknown."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,7 +76,7 @@ class OwnMenu:
     locate: Locate
 
     def ends(self, place: MenuPlace, disk: Path | None, led_by: str) -> Iterator[End]:
-        """Yield where GRUB gets by a file on a disk; nothing if the file is not there.
+        """Yield the menu that GRUB reaches through a file on a disk; nothing if it is missing.
 
         `disk` is the one that GRUB was started from. Raises `OSError`.
         """
@@ -111,12 +111,12 @@ def read_other_menu(own: OwnMenu) -> OtherMenu | None:
 
 
 def lead_back(host: Host, own: str, other: OtherMenu) -> str:
-    """Return what makes GRUB read the host's own menu again."""
+    """Return the command that makes GRUB read the host's own menu again."""
     is_debians = own.startswith("/boot/grub/")
     if other.led_by.startswith("/dev/"):
         return f"{'grub' if is_debians else 'grub2'}-install {other.led_by}"
     if is_debians:
-        # Into the removable path it installs only if it is told to.
+        # grub-install writes to the removable path only on request.
         is_removable = "/EFI/BOOT/" in other.led_by.upper()
         return "grub-install --removable" if is_removable else "grub-install"
     if is_there(host, _SHIM_INSTALL):
@@ -129,24 +129,24 @@ def lead_back(host: Host, own: str, other: OtherMenu) -> str:
 
 def _ends_by_uefi(own: OwnMenu) -> list[End]:
     started = read_image(own.host)
-    return [None] if isinstance(started, Unknown) else _Way(started, own).ends()
+    return [None] if isinstance(started, Unknown) else _UefiChain(started, own).ends()
 
 
 @dataclass(frozen=True, slots=True)
-class _Way:
-    """The way from an image of GRUB to its menu. All may raise `OSError`."""
+class _UefiChain:
+    """The chain from a GRUB image to its menu. All methods may raise `OSError`."""
 
     started: StartedImage
     own: OwnMenu
 
     def ends(self) -> list[End]:
-        """Return where it may end."""
+        """Return the menus that GRUB may reach."""
         image = self._on_esp(self.started.path)
         steps = first_steps(_read_built_in(self.own.host, image), self.started.folder, self._text)
-        return [None] if isinstance(steps, Unknown) else list(self._after(steps, image, 0))
+        return [None] if isinstance(steps, Unknown) else list(self._ends_of_steps(steps, image, 0))
 
-    def _after(self, steps: Sequence[MenuStep], file: str, depth: int) -> Iterator[End]:
-        """Yield where the steps that a file leads to may end: up to the first that is certain."""
+    def _ends_of_steps(self, steps: Sequence[MenuStep], file: str, depth: int) -> Iterator[End]:
+        """Yield the menus that a file's steps may reach, up to the first certain step."""
         for step in steps:
             found = list(self._ends_of(step.place, file, depth))
             yield from found
@@ -154,19 +154,19 @@ class _Way:
                 return
 
     def _ends_of(self, place: MenuPlace, file: str, depth: int) -> Iterator[End]:
-        """Yield where a step may end; nothing if its file is not there."""
+        """Yield the menus that a step may reach; nothing if its file is missing."""
         esp, disk = self.started.esp, disk_of(self.own.host, self.started.esp)
         if place.by == STARTED_FROM or is_found(self.own.host, esp, place, disk):
-            yield from self._on(self._on_esp(place.path), depth)
+            yield from self._ends_of_script(self._on_esp(place.path), depth)
         else:
             yield from self.own.ends(place, disk, file)
 
-    def _on(self, path: str, depth: int) -> Iterator[End]:
-        """Yield where a script on the ESP leads to, or that it has a menu itself."""
+    def _ends_of_script(self, path: str, depth: int) -> Iterator[End]:
+        """Yield the menus that a script on the ESP leads to, including its own."""
         if not is_there(self.own.host, path):
             return
         text = read_text(self.own.host.path(path), path, limit=_SCRIPT_LIMIT)
-        if self.own.is_at(path) or isinstance(text, Unknown) or depth == _DEEPEST:
+        if self.own.is_at(path) or isinstance(text, Unknown) or depth == _MAX_DEPTH:
             yield None
             return
         folder = path.removeprefix(self.started.esp.place).rpartition("/")[0]
@@ -174,7 +174,7 @@ class _Way:
         if isinstance(found, Unknown):
             yield None
             return
-        ends = list(self._after(found.steps, path, depth + 1))
+        ends = list(self._ends_of_steps(found.steps, path, depth + 1))
         yield from ends
         if found.has_menu and all(step.perhaps for step in found.steps):
             yield OtherMenu(path, path)
@@ -192,7 +192,7 @@ class _Way:
 
 
 def _read_built_in(host: Host, path: str) -> BuiltIn | Unknown:
-    """Read what is built into an image of GRUB, by small reads: it may have 4 MB."""
+    """Read what is built into an image of GRUB, in small reads: it may be 4 MB large."""
     with host.path(path).open("rb", buffering=0) as file:
 
         def read(offset: int, size: int) -> bytes:
@@ -209,23 +209,23 @@ def _read_built_in(host: Host, path: str) -> BuiltIn | Unknown:
 
 
 def _ends_by_bios(own: OwnMenu) -> list[End]:
-    """Return where it may end; that is not known if another disk starts something, too."""
+    """Return the menus that GRUB may reach; unknown if another disk is bootable too."""
     home = mount_of(own.host, own.path)
     disks = () if isinstance(home, Unknown) else disks_below(own.host, home)
-    ends = [end for disk in disks for end in _ends(own, disk)]
-    if ends and None not in ends and any(_others(own.host, disks)):
+    ends = [end for disk in disks for end in _ends_of_disk(own, disk)]
+    if ends and None not in ends and any(_other_bootable_disks(own.host, disks)):
         return [None]
     return ends
 
 
-def _ends(own: OwnMenu, disk: str) -> Iterator[End]:
-    """Yield where the GRUB of a disk may get; nothing if nothing starts from there."""
+def _ends_of_disk(own: OwnMenu, disk: str) -> Iterator[End]:
+    """Yield the menus that a disk's GRUB may reach; nothing if the disk is not bootable."""
     host, device = own.host, device_path(disk)
     boot_sector = read_written_sectors(host, device, 0, SECTOR)
-    if not _is_started(boot_sector):
+    if not _is_bootable(boot_sector):
         return
     image = read_disk_image(host, device, boot_sector)
-    if not image or _is_from_here(own, image):
+    if not image or _is_own_image(own, image):
         yield None
         return
     found = built_in_packed(image)
@@ -234,7 +234,7 @@ def _ends(own: OwnMenu, disk: str) -> Iterator[End]:
         yield None
         return
     folder = host.path(f"{_DISKS}/{disk}").resolve()
-    # Only UEFI has a file beside the image.
+    # Only UEFI has a file next to the image.
     places = [step.place for step in steps if step.place.by != STARTED_FROM]
     ends = [end for place in places for end in own.ends(place, folder, device)]
     yield from ends or [None]
@@ -257,15 +257,15 @@ def read_disk_image(host: Host, disk: str, boot_sector: bytes) -> bytes:
     return b"".join(image)
 
 
-def _is_from_here(own: OwnMenu, image: bytes) -> bool:
-    """Return whether an image is the one that this host's grub-install has made last."""
+def _is_own_image(own: OwnMenu, image: bytes) -> bool:
+    """Return whether an image is the one that this host's grub-install created last."""
     place = own.host.path(f"{own.path.rpartition('/')[0]}/{_PLATFORM}")
     made = place.read_bytes()[_PATCHED:] if place.is_file() else b""
     return bool(made) and image[_PATCHED:].startswith(made)
 
 
-def _others(host: Host, disks: Sequence[str]) -> Iterator[str]:
-    """Yield the other disks from which something starts."""
+def _other_bootable_disks(host: Host, disks: Sequence[str]) -> Iterator[str]:
+    """Yield the other bootable disks."""
     for folder in sorted(host.path(_DISKS).iterdir()):
         if folder.name in disks or folder.name.startswith(_NO_DISKS):
             continue
@@ -275,10 +275,10 @@ def _others(host: Host, disks: Sequence[str]) -> Iterator[str]:
             if error.errno != errno.ENOMEDIUM:
                 raise
             continue
-        if _is_started(boot_sector):
+        if _is_bootable(boot_sector):
             yield folder.name
 
 
-def _is_started(boot_sector: bytes) -> bool:
-    """Return whether a BIOS starts a disk with this first sector; that of a plain GPT is empty."""
+def _is_bootable(boot_sector: bytes) -> bool:
+    """Return whether a BIOS can boot this first sector; a plain GPT disk has no code in it."""
     return boot_sector[-2:] == b"\x55\xaa" and any(boot_sector[:CODE])

@@ -1,7 +1,8 @@
 """Compares the known-good's entry in this host's menu with the kept boot set that it is for.
 
-It is trialboot's own, yet tools that change the options of every boot entry change it too. What
-trialboot itself adds to a boot set does not count: it may be that of the release before this one.
+The entry belongs to trialboot, but tools that change the options of every boot entry change it
+too. trialboot's own additions to a boot set are ignored, because the previous release may have
+written them.
 """
 
 import re
@@ -35,7 +36,7 @@ _ASSIGNMENT: Final = regex(r"(\w+)=(.*)", re.ASCII)
 
 
 class _Written(NamedTuple):
-    """What an entry of ours is to load, with paths of the host."""
+    """What our entry should load, with paths of the host."""
 
     kernel: str
     initrds: tuple[str, ...]
@@ -44,33 +45,35 @@ class _Written(NamedTuple):
 
 
 def edits(host: Host, menu: Menu, kept: KeptBoot) -> tuple[str, ...]:
-    """Return what somebody else has changed in the known-good's entry, or in what makes it.
+    """Return what somebody else has changed in the known-good's entry, or in known-good.sh.
 
-    Nothing if the menu has no such entry, and nothing for what its boot loader ignores.
+    Empty if the menu has no such entry. Changes that the boot loader ignores are not reported.
     """
-    script = _edits_of_script(host, kept) if menu.loader == GRUB and _first(menu) else ()
+    script = (
+        _edits_of_script(host, kept) if menu.loader == GRUB and _known_good_entry(menu) else ()
+    )
     return (*edits_in_menu(host, menu, kept), *script)
 
 
 def edits_in_menu(host: Host, menu: Menu, kept: KeptBoot) -> tuple[str, ...]:
     """Return what somebody else has changed in the entry that the boot loader reads."""
-    entry = _first(menu)
+    entry = _known_good_entry(menu)
     if entry is None:
         return ()
     written = _without_second(_written(kept), kept, entry.initrds)
-    return (*_edits_of(host, entry, written), *_others(host, menu.loader))
+    return (*_edits_of(host, entry, written), *_other_edits(host, menu.loader))
 
 
 def edits_in_draft(host: Host, menu: Menu) -> tuple[str, ...]:
-    """Return what a new menu of GRUB has otherwise than the file for 09_trialboot says."""
-    entry, written = _first(menu), _read_script(host)
+    """Return how our entry in a new GRUB menu differs from the file for 09_trialboot."""
+    entry, written = _known_good_entry(menu), _read_script(host)
     if isinstance(written, Unknown):
         return (written.why,)
     return () if entry is None else tuple(_edits_of(host, entry, written))
 
 
-def _first(menu: Menu) -> MenuEntry | None:
-    """Return the entry that the boot loader takes for the known-good's: the first with its id."""
+def _known_good_entry(menu: Menu) -> MenuEntry | None:
+    """Return the entry that the boot loader uses as the known-good: the first with its id."""
     return next((entry for entry in menu.entries if entry.id == KNOWN_GOOD), None)
 
 
@@ -104,7 +107,7 @@ def _edits_of(host: Host, entry: MenuEntry, written: _Written) -> Iterator[str]:
 def _are_same(host: Host, named: Sequence[str], written: Sequence[str]) -> bool:
     """Return whether the files that a menu names are those of the vault, whatever their paths.
 
-    A kept file that is gone is told as such, and not as an edit.
+    A missing vault file is not an edit: it is reported separately, as missing.
     """
     return len(named) == len(written) and all(map(partial(_is_same, host), named, written))
 
@@ -116,8 +119,8 @@ def _is_same(host: Host, named: str, written: str) -> bool:
     return host.exists(written) and host.path(place).samefile(host.path(written))
 
 
-def _others(host: Host, loader: str) -> Iterator[str]:
-    """Yield what an entry says beside kernel, initrds and arguments."""
+def _other_edits(host: Host, loader: str) -> Iterator[str]:
+    """Yield the changes to our entry other than to its kernel, initrds and arguments."""
     if loader == GRUB:
         for command in other_commands(_text(host, GRUB_CFG)):
             yield f"{_ENTRY} has «{command}»"
@@ -143,7 +146,7 @@ def _edits_of_script(host: Host, kept: KeptBoot) -> Iterator[str]:
 
 
 def _read_script(host: Host) -> _Written | Unknown:
-    """Read the file for 09_trialboot, which the next update-grub takes the entry from."""
+    """Read the file for 09_trialboot, from which the next update-grub generates the entry."""
     values: dict[str, str] = {}
     for line in filter(None, map(str.strip, _text(host, KNOWN_GOOD_FILE).splitlines())):
         assignment = _ASSIGNMENT.fullmatch(line)

@@ -1,11 +1,12 @@
-"""Keeps the host's own grub.cfg while a menu with our entry is in its place.
+"""Keeps the host's own grub.cfg while a menu with our entry replaces it.
 
-grub-mkconfig makes a menu anew: edits by hand are lost, and titles may be in another language. So
-the first menu of ours leaves a copy of the host's own. It is restored if grub-mkconfig would still
-write what it wrote then; else the host has made another menu since, and the copy is outdated.
+grub-mkconfig generates the menu from scratch: manual edits are lost, and titles may change
+language. The host's menu is therefore copied before ours first replaces it. The copy is restored
+if grub-mkconfig still generates the same output as at that time. Otherwise the host's menu has
+changed since, and the copy is outdated.
 
-What the host's default entry had by hand, and has no more in a menu of ours, is remembered: the
-next boot must not lose it just because the host was armed.
+Arguments and initrds that were added to the host's default entry by hand, and that our menu lacks,
+are recorded: the next boot must not lose them just because the host was armed.
 """
 
 import hashlib
@@ -20,26 +21,31 @@ from trialboot.loaders.boot_files import BOOT_SETS, GRUB_CFG
 from trialboot.loaders.raising import naming
 
 COPY: Final = f"{GRUB_CFG}.before-trialboot"
-_MADE_THEN: Final = f"{BOOT_SETS}/own-menu.sha256"
+_GENERATED_HASH: Final = f"{BOOT_SETS}/own-menu.sha256"
 """The hash of what grub-mkconfig wrote when the copy was made, without our entry."""
 
 _LOST: Final = f"{BOOT_SETS}/own-menu.lost"
-"""The known-good that was installed then, the kernel of the host's default entry, and what this
-had more than grub-mkconfig gives it: a line each."""
+"""Records what the host's default entry lost, one item per line.
+
+The lines are the known-good at that time, the entry's kernel, and each argument or initrd that
+grub-mkconfig does not generate.
+"""
 
 _INITRD: Final = "initrd "
 
 _NO_ENTRY: Final = (
     b"\n### BEGIN /etc/grub.d/09_trialboot ###\n### END /etc/grub.d/09_trialboot ###\n"
 )
-"""What grub-mkconfig writes for our script while that has no entry. A menu from before the
-installation lacks it, and was not edited for that."""
+"""What grub-mkconfig writes for our script if the script adds no entry.
+
+A menu from before the installation lacks this text, which does not count as an edit.
+"""
 
 
 def keep(host: Host, made: str, known_good: Fingerprint, lost: tuple[str, ...]) -> None:
-    """Copy grub.cfg, and remember what grub-mkconfig makes now. Raises `LoaderError`.
+    """Copy grub.cfg, and record the hash of grub-mkconfig's output. Raises `LoaderError`.
 
-    `lost` is what `lost_by` has found, or nothing.
+    `lost` is the result of `lost_by`, and may be empty.
     """
     with naming(COPY):
         if lost:
@@ -49,13 +55,14 @@ def keep(host: Host, made: str, known_good: Fingerprint, lost: tuple[str, ...]) 
             host.path(_LOST).unlink(missing_ok=True)
         own = host.path(GRUB_CFG)
         write_durably(host.path(COPY), own.read_bytes(), mode=own.stat().st_mode & 0o777)
-        write_durably(host.path(_MADE_THEN), _hash(_encoded(made)), mode=0o644)
+        write_durably(host.path(_GENERATED_HASH), _hash(_encoded(made)), mode=0o644)
 
 
 def lost_by(before: MenuEntry, after: MenuEntry) -> tuple[str, ...]:
-    """Return the kernel of an entry, and what another entry for it lacks; empty if it has all.
+    """Return the kernel of `before`, and what `after` lacks of it; empty if nothing is lost.
 
-    `root=` is not among it: grub-mkconfig finds it out, by another name than an image had.
+    `root=` is ignored: grub-mkconfig detects it, and may name the device differently than the disk
+    image did.
     """
     words = lost_words(plain_command_line(before.arguments), after.arguments)
     initrds = (f"{_INITRD}{file}" for file in before.initrds if file not in after.initrds)
@@ -66,8 +73,8 @@ def lost_by(before: MenuEntry, after: MenuEntry) -> tuple[str, ...]:
 def read_lost(host: Host, entry: MenuEntry, good: BootSet | None = None) -> tuple[str, ...]:
     """Return what this entry has lost since the host's own menu was replaced by one of ours.
 
-    With `good` only what would be lost by leaving this known-good: nothing, once another boot set
-    has proven itself without it.
+    With `good`, return only what leaving this known-good would lose. That is nothing once another
+    boot set has proven itself without it.
     """
     try:
         text = host.path(_LOST).read_bytes().decode("utf-8", "surrogateescape")
@@ -85,7 +92,7 @@ def read_lost(host: Host, entry: MenuEntry, good: BootSet | None = None) -> tupl
 
 
 def told(lost: tuple[str, ...]) -> str:
-    """Return what the host's default entry has lost, and how it gets that back."""
+    """Return a message about what the host's default entry has lost, and how to restore it."""
     is_initrd = all(item.startswith(_INITRD) for item in lost)
     where = "GRUB_EARLY_INITRD_LINUX_CUSTOM" if is_initrd else "GRUB_CMDLINE_LINUX"
     return (
@@ -102,44 +109,44 @@ def _is_missing(item: str, initrds: tuple[str, ...] | None, arguments: str) -> b
 
 
 def is_edited(host: Host) -> bool:
-    """Return whether the host's own menu was another one than grub-mkconfig makes."""
+    """Return whether the host's own menu differed from grub-mkconfig's output."""
     try:
-        return _hash(host.path(COPY).read_bytes()) != host.path(_MADE_THEN).read_bytes()
+        return _hash(host.path(COPY).read_bytes()) != host.path(_GENERATED_HASH).read_bytes()
     except OSError:
         return False
 
 
 def own_menu(host: Host, made: str) -> bytes:
-    """Return the host's own menu: the copy, if grub-mkconfig makes the same as then."""
+    """Return the host's own menu: the copy, if grub-mkconfig's output is unchanged."""
     try:
-        if host.path(_MADE_THEN).read_bytes() == _hash(_encoded(made)):
+        if host.path(_GENERATED_HASH).read_bytes() == _hash(_encoded(made)):
             return host.path(COPY).read_bytes()
     except OSError:
-        pass  # an older version has kept none
+        pass  # older versions kept no copy
     return _encoded(made)
 
 
 def forget(host: Host) -> None:
-    """Delete the copy, unless it has edits by hand that are not in grub.cfg now.
+    """Delete the copy, unless it has manual edits that grub.cfg lacks.
 
     It may be called again after a power cut, and without a copy.
     """
     copy = host.path(COPY)
     with naming(COPY):
-        if copy.exists() and _has_more(host):
+        if copy.exists() and _has_unsaved_edits(host):
             remove_draft(copy)
         else:
             remove_durably(copy)
-        for path in (_MADE_THEN, _LOST):
+        for path in (_GENERATED_HASH, _LOST):
             remove_durably(host.path(path))
 
 
-def _has_more(host: Host) -> bool:
-    """Return whether the copy has edits by hand that are not in grub.cfg now.
+def _has_unsaved_edits(host: Host) -> bool:
+    """Return whether the copy has manual edits that grub.cfg lacks.
 
-    If the hash is gone, the copy has stayed for them before.
+    If the hash file is missing, an earlier `forget` kept the copy because of such edits.
     """
-    if host.path(_MADE_THEN).exists() and not is_edited(host):
+    if host.path(_GENERATED_HASH).exists() and not is_edited(host):
         return False
     return host.path(COPY).read_bytes() != host.path(GRUB_CFG).read_bytes()
 

@@ -1,4 +1,4 @@
-"""Turns `Unknown` and errors of the system into `LoaderError`, and that into `Unknown`."""
+"""Converts `Unknown` and `OSError` to `LoaderError`, and `LoaderError` to `Unknown`."""
 
 from collections.abc import Callable
 from functools import partial, wraps
@@ -20,11 +20,11 @@ def known(value: _T | Unknown) -> _T:
 
 
 naming = partial(errors_as, LoaderError)
-"""Raises `LoaderError`, with the name of what is read or written, for an `OSError`."""
+"""Converts an `OSError` to a `LoaderError` that names what was being read or written."""
 
 
 def answering(read: Callable[_P, _T]) -> Callable[_P, _T | Unknown]:
-    """Return `read` so that it returns `Unknown(why)` where it would raise `LoaderError`."""
+    """Wrap `read` so that it returns `Unknown(why)` instead of raising `LoaderError`."""
 
     @wraps(read)
     def answer(*arguments: _P.args, **options: _P.kwargs) -> _T | Unknown:

@@ -18,7 +18,7 @@ WATCHDOG_IN_INITRD: Final = "/etc/trialboot/watchdog-in-initrd"
 _MANAGER: Final = ("org.freedesktop.systemd1", "/org/freedesktop/systemd1")
 _PROPERTY: Final = ("org.freedesktop.DBus.Properties", "Get")
 _INFINITY: Final = (1 << 64) - 1
-_KNOWS_DEFAULT: Final = 250
+_DEFAULT_SINCE: Final = 250
 
 
 def read_safety_facts(
@@ -34,7 +34,7 @@ def read_safety_facts(
         following=entry if isinstance(entry, Unknown) else entry.arguments,
         watchdogs=watchdogs(host),
         watchdog_seconds=watchdog_seconds(host),
-        early_watchdog=entry if isinstance(entry, Unknown) else _armed_by(host, entry),
+        early_watchdog=entry if isinstance(entry, Unknown) else _starts_watchdog(host, entry),
     )
 
 
@@ -56,7 +56,7 @@ def _running(host: Host) -> str | Unknown:
         return Unknown(str(error))
 
 
-def _armed_by(host: Host, entry: MenuEntry) -> bool | Unknown:
+def _starts_watchdog(host: Host, entry: MenuEntry) -> bool | Unknown:
     place = main_initrd(host, entry)
     return place if isinstance(place, Unknown) else early_watchdog(host, place)
 
@@ -73,8 +73,8 @@ def watchdogs(host: Host) -> tuple[str, ...] | Unknown:
 def watchdog_seconds(host: Host, name: str = "RuntimeWatchdogUSec") -> float | Unknown:
     """Return systemd's RuntimeWatchdogSec; 0 is off. `name` may be `RebootWatchdogUSec`.
 
-    Infinity is `default`: systemd leaves the device's own time. Before version 250 there was no
-    `default`, and `infinity` armed nothing (its src/shared/watchdog.c, watchdog_set_timeout).
+    Infinity means `default`: systemd keeps the device's own timeout. Before version 250 there was
+    no `default`, and `infinity` armed nothing (its src/shared/watchdog.c, watchdog_set_timeout).
     """
     interface = "org.freedesktop.systemd1.Manager"
     try:
@@ -84,7 +84,7 @@ def watchdog_seconds(host: Host, name: str = "RuntimeWatchdogUSec") -> float | U
         version = re.match(r"v?(\d+)", str(host.call(*_MANAGER, *_PROPERTY, interface, "Version")))
     except HostError as error:
         return Unknown(str(error))
-    return math.inf if version and int(version[1]) >= _KNOWS_DEFAULT else 0.0
+    return math.inf if version and int(version[1]) >= _DEFAULT_SINCE else 0.0
 
 
 def early_watchdog(host: Host, initrd: str) -> bool | Unknown:

@@ -139,7 +139,7 @@ class SystemdBoot(Loader):
                 )
 
     def _against_one_shot(self) -> Iterator[str]:
-        """Return why a one-shot would not be reliable."""
+        """Yield why a one-shot would not be reliable."""
         info = read_loader_info(self.host)
         if isinstance(info, Unknown):
             yield f"the EFI variables cannot be read: {info.why}"

@@ -59,11 +59,11 @@ SETTINGS: Final = "loader/loader.conf"
 _IMAGES: Final = "EFI/Linux"
 _ADDITIONS: Final = "loader/addons"
 ESP_OR_BOOT: Final = ("/efi", "/boot/efi", "/boot")
-"""Mount points of the ESP and the boot partition; first the ESP, which has the settings."""
+"""The mount points of the ESP and the boot partition. The ESP is first: it has the settings."""
 _BOOT_OR_ESP: Final = ("/boot", "/efi", "/boot/efi")
-"""Their mount points with the boot partition first, as in systemd's tools (bootctl(1))."""
+"""The same mount points with the boot partition first, as in systemd's tools (bootctl(1))."""
 _READ: Final = frozenset({"vfat", "autofs"})
-"""File systems of partitions that the firmware reads; autofs mounts one when it is looked into."""
+"""File systems of partitions that the firmware reads; autofs mounts one on first access."""
 _VARIABLES: Final = (
     "LoaderEntryDefault",
     "LoaderEntryOneShot",
@@ -75,7 +75,7 @@ _VARIABLES: Final = (
 
 
 def boot_partition(host: Host) -> str:
-    """Return the mount point of the partition with systemd-boot's entries: XBOOTLDR, else the ESP.
+    """Return the mount point of the partition with systemd-boot's entries: XBOOTLDR or the ESP.
 
     Without such a partition it is /boot.
     """
@@ -163,7 +163,7 @@ def _image_file(host: Host, folder: str, name: str) -> ImageFile | None:
 
 
 def _read_image(host: Host, path: str) -> UnifiedImage | Unknown | None:
-    """Read headers and texts of a unified kernel image: a small part of the file."""
+    """Read only the headers and text sections of a unified kernel image."""
     try:
         with host.path(path).open("rb") as file:
             size = os.fstat(file.fileno()).st_size
@@ -214,16 +214,16 @@ def _read_choices(host: Host, folders: Sequence[str]) -> Choices:
 
 
 def prefers_entries(host: Host) -> bool:
-    """Return whether this systemd-boot follows LoaderEntryPreferred; True if that is not known."""
+    """Return whether this systemd-boot supports LoaderEntryPreferred; True if unknown."""
     features = read_loader_features(host)
     return isinstance(features, Unknown) or bool(features & ENTRY_PREFERRED)
 
 
 def why_not_by_variables(host: Host) -> str:
-    """Return which variable keeps systemd-boot from our entry; empty for none, or another loader.
+    """Return the variable that keeps systemd-boot from booting our entry, or an empty string.
 
-    For a boot in which its partition cannot be read. If the variables cannot either, for want of
-    efivarfs, nobody has written them since the loader has started this boot.
+    Used when the loader's partition cannot be read. The result is also empty for another loader,
+    and without efivarfs: then nobody has written the variables since the loader started this boot.
     """
     info = read_loader_info(host)
     is_other = isinstance(info, str) and not info.startswith(SYSTEMD_BOOT)

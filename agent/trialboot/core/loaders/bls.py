@@ -2,7 +2,7 @@
 
 UAPI.1, https://uapi-group.org/specifications/specs/boot_loader_specification/; versions are
 compared by UAPI.10, https://uapi-group.org/specifications/specs/version_format_specification/.
-GRUB reads the same files in another way: `blscfg.py`.
+GRUB reads the same files differently: `blscfg.py`.
 """
 
 import re
@@ -17,9 +17,9 @@ from trialboot.core.loaders.uki import UnifiedImage
 from trialboot.core.regex import regex
 
 FILE_LIMIT: Final = 64 * 1024
-"""Largest size of a file in bytes: a larger one is refused, with a reason."""
+"""The maximum size of a file, in bytes. A larger one is refused with a reason."""
 COUNT_LIMIT: Final = 1000
-"""Largest number of entries that are read."""
+"""The maximum number of entries that are read."""
 
 _PIECES: Final = regex(r"[~^.-]|[0-9]+|[A-Za-z]+|[^~^.0-9A-Za-z-]+")
 _SKIPPED: Final = regex(r"[^~^.0-9A-Za-z-]")
@@ -35,7 +35,7 @@ class EntryFile:
     name: str
     text: str | Unknown
     folder: str = "/boot"
-    """Mount point of its file system: paths in the file begin there."""
+    """The mount point of its file system, to which paths in the file are relative."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -44,7 +44,7 @@ class BootEntry:
 
     name: str
     folder: str
-    """Mount point of its file system: its paths begin there."""
+    """The mount point of its file system, to which its paths are relative."""
     kind: str
     """The key that names the program to start: `linux`, `efi`, `uki`, `uki-url`."""
     image: str
@@ -58,7 +58,7 @@ class BootEntry:
     options: str = ""
     """All `options`, in their order."""
     unified: UnifiedImage | None = None
-    """The image that makes this entry without a file."""
+    """The unified kernel image from which this entry is built, if it has no entry file."""
 
 
 def parse_entry(file: EntryFile) -> BootEntry | Unknown | None:
@@ -107,7 +107,7 @@ def is_bad(name: str) -> bool:
 
 
 def without_tries(name: str) -> str:
-    """Return the file name without its counters of tries."""
+    """Return the file name without its boot counters."""
     return _COUNTERS.sub("", name)
 
 
@@ -115,7 +115,7 @@ def in_order(entries: Sequence[BootEntry], *, is_counted: bool = True) -> tuple[
     """Sort as the specification's section «Sorting» says: the default comes first.
 
     Names are compared with their suffix, as systemd-boot does, and with counters if its ids have
-    them. Else the counters decide where the names differ in nothing else.
+    them. Otherwise the counters only break ties between equal names.
     """
     return tuple(sorted(entries, key=cmp_to_key(partial(_compare, is_counted=is_counted))))
 
@@ -169,9 +169,9 @@ def _head(pieces: list[str]) -> str:
 
 
 def _number(pieces: list[str]) -> tuple[int, str]:
-    """Remove a number of any length, and return what it sorts by.
+    """Pop a number of any length, and return its sort key.
 
-    No number sorts below 0, as in systemd; in UAPI.10 they are equal.
+    A missing number sorts below 0, as in systemd; in UAPI.10 they are equal.
     """
     if not _head(pieces).isdigit():
         return -1, ""

@@ -1,4 +1,4 @@
-"""Makes the menu entries that GRUB's `blscfg` makes from `loader/entries` (Fedora, RHEL, others).
+"""Builds menu entries from `loader/entries` as GRUB's `blscfg` does (Fedora, RHEL, others).
 
 It follows grub-core/commands/blscfg.c of https://github.com/rhboot/grub2: entries are sorted by
 file name with rpm's comparison, and the first line of each key counts.
@@ -30,9 +30,9 @@ _MAY_BE_UNSET: Final = frozenset({"tuned_params", "tuned_initrd"})
 def blscfg_entries(
     files: Sequence[EntryFile], variables: Mapping[str, str]
 ) -> tuple[MenuEntry, ...]:
-    """Return the entries in GRUB's order, each with its place among them.
+    """Return the entries in GRUB's order, each with its index.
 
-    `variables` are GRUB's at that moment: from the environment block and from `set`.
+    `variables` are GRUB's variables at that point, from the environment block and from `set`.
     """
     names = {name[1]: file for file in files if (name := _FILE.fullmatch(file.name))}
     entries: list[MenuEntry] = []
@@ -47,7 +47,7 @@ def blscfg_entries(
 
 
 def version_of(name: str) -> list[list[tuple[int, int, str]]]:
-    """Return what a name without `.conf` sorts by: as NAME-VERSION-RELEASE.
+    """Return the sort key of a name without `.conf`, read as NAME-VERSION-RELEASE.
 
     `vercmp` of blscfg.c is rpm's rpmvercmp, with `+` after a base version.
     """
@@ -56,7 +56,7 @@ def version_of(name: str) -> list[list[tuple[int, int, str]]]:
 
 
 def _rank(piece: str) -> tuple[int, int, str]:
-    """Return what a piece sorts by: numbers by their size, above letters, and signs below both."""
+    """Return the sort key of a piece: signs, then letters, then numbers by value."""
     if piece in _LOWEST_FIRST:
         return _LOWEST_FIRST.index(piece), 0, ""
     if not piece.isdigit():
@@ -68,8 +68,8 @@ def _rank(piece: str) -> tuple[int, int, str]:
 def pairs_of(text: str) -> list[tuple[str, str]]:
     """Return the keys and values of an entry's file, split as blscfg.c does.
 
-    It stops at the first line without a value, also at an empty line. The key ends at the first
-    blank; a tab ends it only in a line without blanks.
+    It stops at the first line without a value, which includes an empty line. The key ends at the
+    first blank; a tab ends it only in a line without blanks.
     """
     pairs = []
     for line in text.replace("\r", "").split("\n"):
@@ -116,14 +116,14 @@ class _EntryParser:
         )
 
     def _is_unrestricted(self, users: str) -> bool:
-        """Return whether GRUB asks for no password: `grub_arg --unrestricted` means nothing to it.
+        """Return whether GRUB asks for no password: it ignores `grub_arg --unrestricted`.
 
         Entries name `$grub_users`, which is not set unless an administrator restricts them.
         """
         return not _REFERENCE.sub(lambda name: self.variables.get(name[2], ""), users)
 
     def _value(self, reference: re.Match[str]) -> str:
-        """Return what replaces a `$name`: its value and a blank (`expand_val`)."""
+        """Return the expansion of a `$name`: its value and a blank (`expand_val`)."""
         escaped, name = reference.groups()
         if escaped or not name:
             self._doubt(f"versions of GRUB differ over «{reference[0].strip()}» in its options")
@@ -138,8 +138,8 @@ class _EntryParser:
 
     def _initrds(self, kernel: str, listed: list[str]) -> tuple[str, ...]:
         """Return the initrds in loading order; early ones are in the folder of the first."""
-        beside = (listed[0] if listed else kernel).rpartition("/")[0]
-        early = [f"{beside}/{name}" for name in self.variables.get("early_initrd", "").split()]
+        folder = (listed[0] if listed else kernel).rpartition("/")[0]
+        early = [f"{folder}/{name}" for name in self.variables.get("early_initrd", "").split()]
         return tuple(self._words(" ".join([*early, *listed])))
 
     def _words(self, source: str) -> list[str]:

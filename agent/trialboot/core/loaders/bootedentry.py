@@ -20,12 +20,12 @@ _DOUBLED: Final = regex(r"\\\\(?=x[0-9A-Fa-f]{2})")
 """The backslash of `\\xHH`: GRUB 2.06 doubles it, newer ones do not (grub-core/lib/cmdline.c)."""
 _IMAGE: Final = "BOOT_IMAGE="
 _OURS: Final = "trialboot."
-"""How our own words begin. An entry may have inherited them, and be without them again."""
+"""The prefix of our kernel arguments. An entry may inherit them and lose them again later."""
 _ADDED_BY_GRUB: Final = (_IMAGE, "vt.handoff=", _OURS)
 
 
 def entry_of(menu: Menu, command_line: str) -> EntryId | Unknown:
-    """Return the entry that a running kernel was booted from; the first of equal ones."""
+    """Return the entry that a running kernel was booted from; the first if several match."""
     entries = entries_of(menu, command_line)
     return entries if isinstance(entries, Unknown) else entries[0]
 
@@ -49,9 +49,9 @@ def entries_of(menu: Menu, command_line: str) -> tuple[EntryId, ...] | Unknown:
 def is_own_start(command_line: str, selected: str) -> bool | Unknown:
     """Return whether the known-good's own entry has started a kernel with this command line.
 
-    The words in it prove nothing alone: kernel-install and others copy the running command line
-    into the entry of the next kernel. What the boot loader itself says decides: systemd-boot names
-    the entry (`selected`), GRUB puts the path of the kernel first.
+    The arguments alone prove nothing, because kernel-install and other tools copy the running
+    command line into the next kernel's entry. Only the boot loader's own report counts:
+    systemd-boot names the entry (`selected`), and GRUB puts the kernel's path first.
     """
     kept = word_of(command_line, BOOT_WORD)
     if isinstance(kept, Unknown):
@@ -63,7 +63,7 @@ def is_own_start(command_line: str, selected: str) -> bool | Unknown:
 
 
 def image_of(command_line: str) -> str | Unknown:
-    """Return the path of the kernel that GRUB has started: the first one, others are copied."""
+    """Return the path of the kernel that GRUB started: the first `BOOT_IMAGE=`, not a copy."""
     images = [word for word in command_line.split() if word.startswith(_IMAGE)]
     if not images:
         return Unknown(f"{_IMAGE} is not on the command line")
@@ -83,15 +83,16 @@ def _booted_by_grub(menu: Menu, kernel: str, command_line: str) -> tuple[EntryId
 
 
 def _words_for_grub(line: str) -> list[str]:
-    """Return a line's words without ours, and those that GRUB adds: Ubuntu's is a variable."""
+    """Split a command line, without our arguments and GRUB's (Ubuntu's comes from a variable)."""
     words = _DOUBLED.sub(r"\\", line).split()
     return [word for word in words if not word.startswith(_ADDED_BY_GRUB)]
 
 
 def _booted_by_systemd_boot(menu: Menu, command_line: str) -> EntryId | Unknown:
-    """Return the entry with these arguments; of several the one that the loader has named.
+    """Return the entry with these arguments; if several match, the one the loader reported.
 
-    Our words in an entry may have been inherited, and removed since: then the others decide.
+    An entry may have inherited our arguments and lost them since the boot. If no entry matches
+    exactly, the other arguments decide.
     """
     words, linux = _words_for_systemd_boot(command_line), [e for e in menu.entries if e.kernel]
     fitting = [e for e in linux if _words_for_systemd_boot(e.arguments) == words]
@@ -108,7 +109,7 @@ def _booted_by_systemd_boot(menu: Menu, command_line: str) -> EntryId | Unknown:
 
 
 def _booted_by_arguments(menu: Menu, command_line: str) -> tuple[EntryId, ...] | Unknown:
-    """Return the entries with these arguments; first the one whose kernel runs."""
+    """Return the entries with these arguments, starting with the one whose kernel is running."""
     if menu.booted and menu.booted not in {entry.id for entry in menu.entries}:
         return Unknown(f"this boot was started by {menu.booted}")
     words = [w for w in _words_for_systemd_boot(command_line) if not w.startswith(_IMAGE)]
@@ -122,7 +123,7 @@ def _booted_by_arguments(menu: Menu, command_line: str) -> tuple[EntryId, ...] |
 
 
 def _words_for_systemd_boot(line: str) -> list[str]:
-    """Return a line's words without `initrd=`, which systemd-boot adds; it has no BOOT_IMAGE."""
+    """Split a command line without the `initrd=` that systemd-boot adds; it adds no BOOT_IMAGE."""
     return [word for word in line.split() if not word.startswith("initrd=")]
 
 

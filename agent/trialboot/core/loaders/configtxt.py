@@ -1,7 +1,7 @@
-"""Parses config.txt, by which the firmware of a Raspberry Pi starts Linux.
+"""Parses config.txt, from which the firmware of a Raspberry Pi boots Linux.
 
 https://www.raspberrypi.com/documentation/computers/config_txt.html: sections apply to some boards
-only, later settings replace earlier ones, and `os_prefix` is put before the names of all files.
+only, later settings replace earlier ones, and `os_prefix` is prepended to all file names.
 """
 
 import re
@@ -26,13 +26,13 @@ _MODELS: Final[Mapping[str, frozenset[str]]] = {
     "Compute Module 3": frozenset({"pi3", "cm3"}),
     "Zero 2": frozenset({"pi0", "pi0w", "pi02"}),
 }
-"""How /proc/device-tree/model goes on after `Raspberry Pi` -> the sections for such a board.
+"""The text after `Raspberry Pi` in /proc/device-tree/model -> the sections for that board.
 
-These run 64-bit kernels.
+These boards run 64-bit kernels.
 """
-_FOR_MODELS: Final = regex(r"(?:pi[0-9]+w?|cm[0-9]+s?)\+?")
+_MODEL_SECTION: Final = regex(r"(?:pi[0-9]+w?|cm[0-9]+s?)\+?")
 _NEVER: Final = frozenset({"none", "tryboot"})
-_FILES: Final = frozenset({
+_BOOT_SETTINGS: Final = frozenset({
     *("kernel", "initramfs", "ramfsfile", "cmdline"),
     *("os_prefix", "upstream_kernel", "auto_initramfs", "include"),
 })  # fmt: skip
@@ -41,7 +41,7 @@ _FILES: Final = frozenset({
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PiBoot:
-    """What the firmware would load; each name is one on its partition."""
+    """The files that the firmware would load, named relative to its partition."""
 
     kernels: tuple[str, ...]
     """The first one that exists is started."""
@@ -51,12 +51,12 @@ class PiBoot:
     command_line: str = "cmdline.txt"
     """The file with the command line."""
     prefix: str = ""
-    """Put before all names, if the kernel exists there."""
+    """Prepended to all names, if the kernel exists under this prefix."""
     doubt: str = ""
 
 
 def parse_config_txt(text: str, model: str) -> PiBoot:
-    """Return what boots by a config.txt, on a board with this name in its device tree."""
+    """Return what a config.txt boots; `model` is the board's name in its device tree."""
     settings, doubt = _settings(text, _sections_of(model))
     numbers = ("_2712", "8") if "pi5" in _sections_of(model) else ("8",)
     kernels = tuple(f"kernel{number}.img" for number in numbers)
@@ -74,16 +74,16 @@ def parse_config_txt(text: str, model: str) -> PiBoot:
 
 
 def _sections_of(model: str) -> frozenset[str]:
-    """Return the sections for a board: the longest name that fits decides."""
+    """Return the sections for a board: the longest matching name wins."""
     name = model.removeprefix("Raspberry Pi ")
     fitting = [each for each in _MODELS if f"{name} ".startswith(f"{each} ")]
     return _MODELS[max(fitting, key=len)] if fitting else frozenset()
 
 
 def _settings(text: str, sections: frozenset[str]) -> tuple[dict[str, str], str]:
-    """Return the settings that choose what boots, and why they may be others; or empty.
+    """Return the settings that choose what boots, and why they are uncertain (or empty).
 
-    Sections of one kind replace each other, those of several kinds have to apply together.
+    A section replaces an earlier one of the same kind. Sections of different kinds must all apply.
     """
     settings: dict[str, str] = {}
     doubt = ""
@@ -93,7 +93,7 @@ def _settings(text: str, sections: frozenset[str]) -> tuple[dict[str, str], str]
             applies = _entered(applies, section[1], sections)
             continue
         key, value = re.split(r"[= ]", f"{line.strip()} ", maxsplit=1)
-        if key not in _FILES or False in applies.values():
+        if key not in _BOOT_SETTINGS or False in applies.values():
             continue
         if None in applies.values():
             doubt = doubt or f"only the boot decides whether «{line.strip()}» counts"
@@ -106,11 +106,11 @@ def _settings(text: str, sections: frozenset[str]) -> tuple[dict[str, str], str]
 def _entered(
     applies: Mapping[str, bool | None], name: str, sections: frozenset[str]
 ) -> dict[str, bool | None]:
-    """Return which kinds of sections apply after another heading; None where that is not known."""
+    """Return whether each kind of section applies after a new heading; None means unknown."""
     if name == "all":
         return {}
     if name in _NEVER:
         return {**applies, name: False}
-    if _FOR_MODELS.fullmatch(name):
+    if _MODEL_SECTION.fullmatch(name):
         return {**applies, "model": name in sections if sections else None}
     return {**applies, re.split("[=&<>]", name)[0]: None}

@@ -17,12 +17,12 @@ ACTIVE: Final = 1
 """LOAD_OPTION_ACTIVE: the firmware may start it."""
 
 TRIAL_ENTRY: Final = "trialboot trial"
-"""Description of our only entry. It is never in BootOrder."""
+"""The description of our only entry. It is never in BootOrder."""
 TRIAL_FOLDER: Final = "EFI/trialboot"
-"""Folder of our entry's files on the ESP."""
+"""The folder of our entry's files on the ESP."""
 
 _NAME: Final = regex(r"Boot([0-9A-Fa-f]{4})")
-_NUMBERS: Final = 0x10000
+_NUMBER_COUNT: Final = 0x10000
 _NUMBER: Final = struct.Struct("<H")
 _OPTION: Final = struct.Struct("<IH")
 """Attributes, FilePathListLength."""
@@ -46,7 +46,7 @@ class Partition:
 
     number: int
     start: int
-    """In blocks of the disk, like the size."""
+    """In disk blocks, as is `size`."""
     size: int
     signature: bytes
     """16 bytes: a GPT's GUID, or the four bytes of an MBR and zeros."""
@@ -68,7 +68,7 @@ class LoadOption:
 
 
 def boot_number(name: str) -> int | None:
-    """Return the number in the name of a `Boot####`; some firmware writes small letters."""
+    """Return the number in the name of a `Boot####`; some firmware uses lower case."""
     match = _NAME.fullmatch(name)
     return int(match[1], 16) if match else None
 
@@ -86,7 +86,7 @@ def format_number(number: int) -> bytes:
 
 
 def parse_order(value: bytes) -> tuple[int, ...] | Unknown:
-    """Parse BootOrder. A number may be there twice, and may have no entry."""
+    """Parse BootOrder. A number may appear twice, and may have no entry."""
     if len(value) % _NUMBER.size:
         return Unknown("BootOrder is not made of pairs of bytes")
     return tuple(number for (number,) in _NUMBER.iter_unpack(value))
@@ -100,10 +100,10 @@ def format_order(order: Iterable[int]) -> bytes:
 def option_after(
     order: Sequence[int], options: Mapping[int, LoadOption | Unknown], loader: int | None
 ) -> LoadOption | Unknown | None:
-    """Return what firmware starts after a boot loader that has returned with an error (3.1.1).
+    """Return the option that the firmware starts after a boot loader returns an error (3.1.1).
 
     That is the next active option of BootOrder; None if nothing follows. `loader` is BootCurrent.
-    What was started without BootOrder is taken for its first option.
+    A loader that is not in BootOrder is treated as its first option.
     """
     started = order.index(loader) if loader in order else 0
     for number in order[started + 1 :]:
@@ -120,7 +120,7 @@ def free_number(taken: Iterable[int]) -> int | Unknown:
     be in the boot order at once.
     """
     numbers = frozenset(taken)
-    free = next((number for number in range(_NUMBERS) if number not in numbers), None)
+    free = next((number for number in range(_NUMBER_COUNT) if number not in numbers), None)
     return Unknown("all Boot#### are taken") if free is None else free
 
 
@@ -165,7 +165,7 @@ def format_option(option: LoadOption) -> bytes:
 
 
 def is_ours(option: LoadOption | Unknown) -> bool:
-    """Return whether trialboot made an entry: both its description and its file are ours."""
+    """Return whether trialboot created an entry: both its description and its file are ours."""
     if isinstance(option, Unknown):
         return False
     in_folder = option.file.lower().startswith(f"/{TRIAL_FOLDER}/".lower())
@@ -175,7 +175,7 @@ def is_ours(option: LoadOption | Unknown) -> bool:
 def partition_name(partition: Partition) -> str:
     """Return the id of a partition as Linux writes it, such as in /dev/disk/by-partuuid."""
     if partition.is_gpt:
-        from uuid import UUID  # noqa: PLC0415  it loads much, and few commands get here
+        from uuid import UUID  # noqa: PLC0415  slow to import, and few commands get here
 
         return str(UUID(bytes_le=partition.signature))
     return f"{int.from_bytes(partition.signature[:4], 'little'):08x}-{partition.number:02x}"

@@ -11,13 +11,13 @@ from trialboot.core.loaders.efi import TRIAL_FOLDER, LoadOption, Partition, is_o
 from trialboot.core.regex import regex
 
 _LOADERS: Final = ("shim", "grub", "boot")
-_BESIDE: Final = ("grub", "mm")
-"""What shim starts from its own folder: GRUB, and MokManager for the owner's keys."""
+_STARTED_BY_SHIM: Final = ("grub", "mm")
+"""The programs that shim starts from its own folder: GRUB, and MokManager for the owner's keys."""
 _MBR_ID: Final = regex(r"([0-9a-f]{8})-[0-9a-f]{2}")
 _GUID: Final = regex(r"([0-9a-f]{8})-([0-9a-f]{4})-([0-9a-f]{4})-([0-9a-f]{4}-[0-9a-f]{12})")
 _NUMBER: Final = regex(r"[0-9]{1,18}", re.ASCII)
 _SECTOR: Final = 512
-"""Bytes of udev's unit for offsets and sizes, whatever the block size of the disk is."""
+"""udev's unit for offsets and sizes, in bytes, regardless of the disk's block size."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,9 +37,9 @@ def image_of(
 ) -> Image | Unknown:
     """Return the GRUB that started this boot, out of the programs of the ESP.
 
-    `started` is the entry of this boot, `order` are the entries of BootOrder, `partitions` all
-    that have these files. The firmware made an entry without a file by itself, and starts the
-    removable path for it.
+    `started` is the entry of this boot, `order` the entries of BootOrder, and `partitions` all
+    partitions that hold these files. An entry without a file was created by the firmware, which
+    starts the removable path for it.
     """
     if isinstance(started, LoadOption) and not started.file:
         return _named(architecture.removable, files, architecture)
@@ -52,7 +52,7 @@ def image_of(
 
 
 def is_grub(file: str, architecture: Architecture) -> bool:
-    """Return whether a program of the ESP is GRUB or a shim before it, by its name."""
+    """Return whether a program of the ESP is GRUB or its shim, judging by its name."""
     return file.rpartition("/")[2].lower() in map(architecture.program, _LOADERS)
 
 
@@ -61,9 +61,9 @@ def read_by_firmware(
     order: Sequence[LoadOption | Unknown],
     partitions: Sequence[Partition],
 ) -> Partition:
-    """Return the partition that the firmware has started something from; else the first.
+    """Return the partition that the firmware booted from or lists in BootOrder, or the first one.
 
-    All have the same files, and the firmware may not see each disk.
+    All partitions hold the same files, but the firmware may not see every disk.
     """
     options = (option for option in (started, *order) if isinstance(option, LoadOption))
     found = (_among(option.partition, partitions) for option in options)
@@ -94,7 +94,7 @@ def partition_of(words: Mapping[str, str], block: int) -> Partition | Unknown:
 
 
 def _among(named: Partition | None, partitions: Sequence[Partition]) -> Partition | None:
-    """Return the partition that an entry names: by its id, because its size may have changed."""
+    """Find the partition that an entry names. Compare only ids: its size may have changed."""
     same = (each for each in partitions if named and named.signature == each.signature)
     return next(same, None)
 
@@ -108,15 +108,15 @@ def _named(file: str, files: Sequence[str], architecture: Architecture) -> Image
         return Unknown(f"the ESP has no {file}, which the firmware starts")
     if not is_grub(name, architecture) or folder.lower() == TRIAL_FOLDER.lower():
         return Unknown(f"what the firmware starts is not known to be GRUB: {start}")
-    grub, *others = map(architecture.program, _BESIDE)
+    grub, *others = map(architecture.program, _STARTED_BY_SHIM)
     if name.lower() == grub:
         return Image(folder, (name,))
-    beside = [known.get(f"{folder}/{other}".lower(), "") for other in (grub, *others)]
-    return Image(folder, (name, *(other.rpartition("/")[2] for other in beside if other)))
+    companions = [known.get(f"{folder}/{other}".lower(), "") for other in (grub, *others)]
+    return Image(folder, (name, *(other.rpartition("/")[2] for other in companions if other)))
 
 
 def _signature(scheme: str, text: str) -> bytes:
-    """Return a partition's id as in a device path; empty if `text` is no id."""
+    """Return a partition's id as in a device path; empty if `text` is not an id."""
     if scheme == "dos" and (mbr := _MBR_ID.fullmatch(text)):
         return bytes.fromhex(mbr[1])[::-1].ljust(16, b"\0")
     if scheme == "gpt" and (guid := _GUID.fullmatch(text)):

@@ -1,7 +1,7 @@
-"""Parses extlinux.conf as U-Boot does, which starts Linux on many boards with it.
+"""Parses extlinux.conf as U-Boot does, which uses it to boot Linux on many boards.
 
-U-Boot's boot/pxe_utils.c: the last `default` counts, then the label that says `menu default`, then
-the first one. EXTLINUX itself reads the same file on PCs.
+U-Boot's boot/pxe_utils.c: the last `default` counts, then the label with `menu default`, then the
+first one. EXTLINUX itself reads the same file on PCs.
 """
 
 import posixpath
@@ -42,7 +42,7 @@ def parse_extlinux(text: str, place: str) -> Menu | Unknown:
 
 
 def _lines(text: str) -> Iterator[tuple[str, str]]:
-    """Yield the key of each line in small letters, and what follows it."""
+    """Yield the key of each line in lower case, and what follows it."""
     for line in text.splitlines():
         key, *rest = line.split(maxsplit=1) or ["#"]
         if not key.startswith("#"):
@@ -50,7 +50,7 @@ def _lines(text: str) -> Iterator[tuple[str, str]]:
 
 
 def _name(key: str, value: str) -> str:
-    """Return one name for keys that mean the same; a title has one for itself."""
+    """Return the canonical name of a key; `menu label` becomes `title`."""
     if key == "menu" and value.lower().startswith("label "):
         return "title"
     if key in _KERNELS:
@@ -60,7 +60,7 @@ def _name(key: str, value: str) -> str:
 
 def _entry(number: int, name: str, words: dict[str, str], place: str) -> MenuEntry:
     kernel, _, configuration = words.get("linux", "").partition("#")  # of a FIT image
-    odd = f"it starts a part of a FIT image, which is not read yet: {configuration}"
+    doubt = f"it starts a part of a FIT image, which is not read yet: {configuration}"
     return MenuEntry(
         id=EntryId(name),
         title=words.get("title", "").partition(" ")[2].strip() or name,
@@ -69,7 +69,7 @@ def _entry(number: int, name: str, words: dict[str, str], place: str) -> MenuEnt
         initrds=tuple(_path(file, place) for file in words.get("initrd", "").split(",") if file),
         devicetree=_path(words.get("fdt", ""), place),
         arguments=words.get("append", ""),
-        doubt=odd if configuration else "",
+        doubt=doubt if configuration else "",
     )
 
 

@@ -1,7 +1,7 @@
 """Parses GRUB's own files: the environment block, and the menu that grub-mkconfig generates.
 
-The menu's script is run as GRUB would run it. Where only the boot can decide, the answer is
-`Unknown`, never a guess.
+The menu's script is run as GRUB would run it. If something is only known at boot time, the answer
+is `Unknown`, never a guess.
 """
 
 import re
@@ -37,21 +37,24 @@ from trialboot.core.loaders.savedentry import with_once
 from trialboot.core.regex import regex
 
 BLOCK_SIZE: Final = 1024
-"""Bytes of an environment block (GRUB_ENVBLK_DEFAULT_SIZE, grub-core/lib/envblk.c)."""
+"""The size of an environment block, in bytes.
+
+GRUB_ENVBLK_DEFAULT_SIZE in grub-core/lib/envblk.c.
+"""
 _HEADER: Final = b"# GRUB Environment Block\n"
-_CARRIERS: Final = frozenset({BOOT_NEXT, OWN_BLOCK, KEXEC})
-"""Those that name a folder."""
+_FOLDER_CARRIERS: Final = frozenset({BOOT_NEXT, OWN_BLOCK, KEXEC})
+"""The carriers that name a folder."""
 _SECONDS: Final = regex(r"\s*\d", re.ASCII)
-"""GRUB reads the number at the start, and waits where there is none (also with `-1`)."""
+"""A timeout. GRUB reads the leading number, and waits for a key without one, as with `-1`."""
 _ONCE: Final = "next_entry"
 _SAVED_ENTRY: Final = "saved_entry"
 _MARK: Final = "\x01"
-"""Stands for a name of the environment block, to see where the script takes it."""
+"""A placeholder for an entry name in the environment block, to trace where the script uses it."""
 _CARRIER: Final = "trialboot_carrier"
 _SOURCED: Final = ("custom.cfg", "user.cfg")
-"""Files beside the menu that distributions source; they are missing unless the caller has them."""
+"""Files next to the menu that distributions source; missing unless the caller passes them."""
 _SOURCE: Final = regex(r"(?:^|[\s;])(?:source|configfile|\.)[ \t]+([^\s;]+)", re.MULTILINE)
-_BESIDE_MENU: Final = regex(r"^\$\{?(?:prefix|config_directory)\}?/")
+_MENU_FOLDER: Final = regex(r"^\$\{?(?:prefix|config_directory)\}?/")
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,17 +96,17 @@ def format_variable(name: str, value: str) -> str:
 
 
 def names_boot_entries(text: str) -> bool:
-    """Return whether a grub.cfg has entries of `loader/entries`: `parse_menu` needs them then."""
+    """Return whether a grub.cfg uses `loader/entries`, whose files `parse_menu` then needs."""
     return "blscfg" in text and any(command[0] == "blscfg" for command in commands_of(text))
 
 
 def sourced_files(text: str) -> tuple[str, ...]:
-    """Return the paths of the files that a script may source, as `parse_menu` wants them named.
+    """Return the paths of the files that a script may source, named as `parse_menu` expects.
 
-    Those beside the menu are names without a folder.
+    Files next to the menu are named without a folder.
     """
     paths = (path.strip("'\"") for path in _SOURCE.findall(text))
-    shown = (_BESIDE_MENU.sub("", path) for path in paths)
+    shown = (_MENU_FOLDER.sub("", path) for path in paths)
     return tuple(dict.fromkeys(path for path in shown if "$" not in path))
 
 
@@ -125,7 +128,7 @@ def parse_menu(
     return _parse_files(files, tuple(environment.items()), entries, platform)
 
 
-@lru_cache(maxsize=8)  # as long as no file changes, each look has the same menu
+@lru_cache(maxsize=8)  # every snapshot has the same menu until a file changes
 def _parse_files(
     files: tuple[Script, ...],
     block: tuple[tuple[str, str], ...],
@@ -177,16 +180,16 @@ def _parsed(file: Script) -> ParsedScript:
 
 
 class _Runs(NamedTuple):
-    """What the menu's script does at the boots to come."""
+    """What the menu's script does at future boots."""
 
     now: Run
-    """At the next one."""
+    """The next boot."""
     later: Run
-    """At the one after it, without a one-shot."""
+    """The boot after the next, without a one-shot."""
     asked: Run
-    """At the next one, if the one-shot is `_MARK`."""
+    """The next boot, if the one-shot is `_MARK`."""
     saved: Run
-    """At the one after it, if the saved default is `_MARK`."""
+    """The boot after the next, if the saved default is `_MARK`."""
 
 
 def _menu(environment: Mapping[str, str], runs: _Runs, maker: EntryMaker) -> Menu:
@@ -195,7 +198,7 @@ def _menu(environment: Mapping[str, str], runs: _Runs, maker: EntryMaker) -> Men
     saved = now.state.block.get(_SAVED_ENTRY, "")
     default, boots, asked = _default(later), _default(now), environment.get(_ONCE, "")
     obeys = _default(runs.asked) == _MARK
-    # A default that is empty boots the first entry, and is a one-shot all the same.
+    # An empty default boots the first entry, and still counts as a one-shot.
     is_once = boots != default or (obeys and boots == asked != "")
     return Menu(
         entries=entries,
@@ -219,13 +222,13 @@ def _default(run: Run) -> str:
 
 
 def _sourced(scripts: Mapping[str, ParsedScript], path: str) -> ParsedScript | None:
-    """Return a script that another one sources; without text it is missing.
+    """Return a sourced script; an empty one counts as missing.
 
-    GRUB finds no file by a name without a folder.
+    GRUB cannot find a file that is named without a folder.
     """
     if "/" not in path:
         return None
-    name = _BESIDE_MENU.sub("", path)
+    name = _MENU_FOLDER.sub("", path)
     script = scripts.get(name)
     if script is None and name not in _SOURCED:
         raise LookupError(path)
@@ -233,7 +236,7 @@ def _sourced(scripts: Mapping[str, ParsedScript], path: str) -> ParsedScript | N
 
 
 def _troubles(now: Run, later: Run) -> Iterator[str]:
-    """Yield what is not known of the settings, each with its place."""
+    """Yield the settings that are unknown, each with its file and line."""
     for run in (now, later):
         if not is_known(_default(run)):
             place = run.places.get("default", run.place)
@@ -245,12 +248,14 @@ def _troubles(now: Run, later: Run) -> Iterator[str]:
 
 def _carrier(run: Run) -> Carrier | None:
     kind, _, folder = run.state.variables.get(_CARRIER, "").partition(":")
-    is_known = folder.startswith("/") if kind in _CARRIERS else kind == RAID_MEMBER and folder
+    is_known = (
+        folder.startswith("/") if kind in _FOLDER_CARRIERS else kind == RAID_MEMBER and folder
+    )
     return Carrier(kind, folder) if is_known else None
 
 
 def _why_it_waits(timeouts: Sequence[str]) -> str:
-    """Return why the menu may wait for a key: without a number as its timeout it does."""
+    """Return why the menu may wait for a key, as it does without a numeric timeout."""
     if not timeouts or timeouts == [""]:
         return "the menu sets no timeout: it waits for a key"
     unknown = [value for value in timeouts if not is_known(value)]

@@ -1,4 +1,4 @@
-"""Edits GRUB's environment block in place, and finds what the host gets back of its own."""
+"""Edits GRUB's environment block in place, and restores the host's own values in it."""
 
 import json
 import re
@@ -26,7 +26,7 @@ from trialboot.core.loaders.savedentry import (
 from trialboot.core.regex import regex
 
 SECOND_BLOCK: Final = "env_block"
-"""The variable of grubenv that tells where GRUB has a second block."""
+"""The variable of grubenv that gives the location of GRUB's second block."""
 _SECTORS: Final = regex(r"(\d{1,12})\+(\d{1,2})", re.ASCII)
 _SECTOR: Final = 512
 _LINE: Final = regex(r"(?:\\[\s\S]|[^\\\n])*\n")
@@ -34,10 +34,10 @@ _LINE: Final = regex(r"(?:\\[\s\S]|[^\\\n])*\n")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BlockBefore:
-    """The environment block as it was when our default took the place of the host's."""
+    """The environment block as it was before our default replaced the host's."""
 
     boot: str
-    """The boot in which that was: some variables are for the next one only."""
+    """The id of the boot in which it was saved: some variables apply to the next boot only."""
     block: bytes | None
     """None if there was no file."""
 
@@ -62,13 +62,13 @@ def format_block_before(before: BlockBefore) -> str:
 
 
 def variables_of(block: bytes) -> dict[str, str]:
-    """Return the variables that GRUB sees in a block: none in what is no block."""
+    """Return the variables that GRUB sees in a block: none if the block is invalid."""
     values = parse_environment(block)
     return {} if isinstance(values, Unknown) else values
 
 
 def sectors_of(block_list: str) -> tuple[int, int] | Unknown:
-    """Return offset and size in bytes of what GRUB names by its sectors, such as `512+1`."""
+    """Return the offset and size, in bytes, of a GRUB block list such as `512+1`."""
     match = _SECTORS.fullmatch(block_list)
     if not match:
         return Unknown(f"{SECOND_BLOCK}={block_list}: where GRUB has a second block is not known")
@@ -76,14 +76,15 @@ def sectors_of(block_list: str) -> tuple[int, int] | Unknown:
 
 
 def has_our_default(values: Mapping[str, str]) -> bool:
-    """Return whether our default has taken the place of the host's."""
+    """Return whether our default has replaced the host's."""
     return ADMIN_SAVED in values or values.get(SAVED) == KNOWN_GOOD
 
 
 def edit_environment(block: bytes, values: Mapping[str, str]) -> bytes:
-    """Return a block with these variables, and all else as it was: comments, order and size.
+    """Return a block with these variables, keeping its comments, order and size.
 
-    What is damaged or has no room is written anew. Raises `LoaderError` if that is too large, too.
+    A block that is damaged or too small is rebuilt. Raises `LoaderError` if the variables still do
+    not fit.
     """
     present = variables_of(block)
     if present == dict(values):
@@ -107,24 +108,24 @@ def edit_environment(block: bytes, values: Mapping[str, str]) -> bytes:
 
 
 def given_back(block: bytes, before: BlockBefore | None, boot: str) -> bytes | None:
-    """Return the host's own block, with what the host has changed since; None for no file.
+    """Return the host's original block plus its later changes; None if no file should exist.
 
-    Without `before` only our variables go: an older version has kept none.
+    Without `before`, which older versions did not save, only our variables are removed.
     """
     present = variables_of(block)
     if before is None or not has_our_default(present):
         return edit_environment(block, without_ours(present))
     own = before.block or b""
-    values = _given_back(present, variables_of(own), is_same_boot=before.boot == boot)
+    values = _restored_values(present, variables_of(own), is_same_boot=before.boot == boot)
     return None if before.block is None and not values else edit_environment(own, values)
 
 
-def _given_back(
+def _restored_values(
     present: Mapping[str, str], own: Mapping[str, str], *, is_same_boot: bool
 ) -> dict[str, str]:
-    """Return the variables without ours, and with those that had to go for ours.
+    """Return the variables without ours, and with those that ours displaced.
 
-    What was for the next boot only comes back as long as there was none.
+    Variables that apply to the next boot only are restored only if the host has not rebooted.
     """
     values = without_ours(present)
     if is_same_boot:
@@ -133,7 +134,7 @@ def _given_back(
             values |= {SAVED: own.get(SAVED, ""), PREVIOUS: own[PREVIOUS]}
         values[FAILED] = values.get(FAILED) or own.get(FAILED, "")
     for name in (SAVED, ONCE, PREVIOUS, REPEATED, FAILED, FALLBACK):
-        # Empty is what GRUB leaves of a variable that it has used.
+        # GRUB leaves a variable empty after it has used it.
         if not values.get(name) and own.get(name) == "":
             values[name] = ""
         elif not values.get(name) and name not in own:

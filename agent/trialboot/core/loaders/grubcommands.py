@@ -1,4 +1,4 @@
-"""Does what GRUB's commands do to the variables and to what an entry loads."""
+"""Simulates the effect of GRUB's commands on variables and on what an entry loads."""
 
 from collections.abc import Mapping, Sequence
 from functools import partial
@@ -11,10 +11,10 @@ from trialboot.core.loaders.grubrun import Command, ParsedScript, Run
 from trialboot.core.loaders.grubscript import parse_script
 
 _BLOCK: Final = "/grubenv"
-"""Ends the path of GRUB's own environment block."""
+"""The end of the path of GRUB's own environment block."""
 _OURS: Final = "trialboot_"
 _ROOT: Final = "root"
-"""The variable with the device of files that are named without one."""
+"""The variable that holds the device for paths without one."""
 _SET: Final = ("--set", "-s")
 _HINTS: Final = frozenset(
     f"--hint{platform}" for platform in ("", "-bios", "-efi", "-baremetal", "-ieee1275", "-arc")
@@ -27,11 +27,11 @@ KERNEL, ARGUMENTS, INITRDS, DEVICETREE, DOUBT, DISK, ROOT_ID, HINT = (
         *("doubt", "disk", "root_id", "hint"),
     )
 )
-"""Variables in which a run leaves what an entry has loaded, so that branches are joined alike."""
+"""Pseudo-variables for what an entry has loaded, so that branches merge it like any variable."""
 
 
 def _set_values(run: Run, arguments: Sequence[str]) -> bool:
-    """Do `set name=value`; GRUB ignores further words."""
+    """Run `set name=value`; GRUB ignores further words."""
     name, equals, value = "".join(arguments[:1]).partition("=")
     if equals:
         run.assign(name, value)
@@ -39,20 +39,20 @@ def _set_values(run: Run, arguments: Sequence[str]) -> bool:
 
 
 def _unset(run: Run, arguments: Sequence[str]) -> bool:
-    """Do `unset name`; GRUB ignores further words."""
+    """Run `unset name`; GRUB ignores further words."""
     for name in arguments[:1]:
         run.assign(name, "")
     return True
 
 
 def _export(run: Run, arguments: Sequence[str]) -> bool:
-    """Do `export name`: submenus know these variables alone."""
+    """Run `export name`: submenus see only exported variables."""
     run.state.exported |= set(arguments)
     return True
 
 
 def _load_environment(run: Run, arguments: Sequence[str]) -> bool:
-    """Do `load_env`: all of the environment block, or the variables that are named."""
+    """Run `load_env`: load the named variables, or the whole environment block."""
     file, names = _file_and_names(arguments)
     if file.endswith(_BLOCK):
         wanted = names or tuple(run.state.block)
@@ -70,7 +70,7 @@ def _load_environment(run: Run, arguments: Sequence[str]) -> bool:
 
 
 def _save_environment(run: Run, arguments: Sequence[str]) -> bool:
-    """Do `save_env`: the named variables, into the environment block."""
+    """Run `save_env`: write the named variables to the environment block."""
     file, names = _file_and_names(arguments)
     if file.endswith(_BLOCK):
         known = run.state.variables
@@ -82,7 +82,7 @@ def _save_environment(run: Run, arguments: Sequence[str]) -> bool:
 
 
 def _test(run: Run, arguments: Sequence[str]) -> bool | None:
-    """Do `[` and `test`."""
+    """Run `[` and `test`."""
     words = arguments[:-1] if arguments[-1:] == ["]"] else arguments
     return evaluate(words, partial(_file_check, run))
 
@@ -99,7 +99,7 @@ def _file_check(run: Run, option: str, path: str) -> bool | None:
 
 
 def _follow_file(run: Run, arguments: Sequence[str]) -> bool | None:
-    """Do `source`: run another file in the place of the command."""
+    """Run `source`: execute another file inline."""
     name = "".join(arguments[:1])
     try:
         script = run.source(name)
@@ -112,7 +112,7 @@ def _follow_file(run: Run, arguments: Sequence[str]) -> bool | None:
 
 
 def _follow_menu(run: Run, arguments: Sequence[str]) -> bool:
-    """Do `configfile`: the menu of another file takes the place of this one, if it is there."""
+    """Run `configfile`: if the file may exist, record that its menu replaces this one."""
     name = "".join(arguments[:1])
     if _file_check(run, "-f", name) is not False:
         run.troubles.append(f"{run.place}: another file has the menu: «{name}»")
@@ -120,7 +120,7 @@ def _follow_menu(run: Run, arguments: Sequence[str]) -> bool:
 
 
 def _run_text(run: Run, arguments: Sequence[str]) -> bool | None:
-    """Do `eval`: run words as a script."""
+    """Run `eval`: execute the arguments as a script."""
     try:
         _run_script(run, ParsedScript(run.script, parse_script(" ".join(arguments))))
     except LoaderError as error:
@@ -134,11 +134,11 @@ def _run_script(run: Run, script: ParsedScript) -> None:
     run.script, run.line = here
 
 
-def _leave(run: Run, arguments: Sequence[str]) -> bool | None:
-    """Do `return`, if it is in a function."""
+def _return(run: Run, arguments: Sequence[str]) -> bool | None:
+    """Run `return`, if it is in a function."""
     if not run.functions:
         if run.state.words is not None:
-            # GRUB leaves out only a part of the commands that follow.
+            # GRUB skips only some of the commands that follow.
             run.troubles.append(f"{run.place}: what «return» does in an entry is not followed")
         return False
     _doubt_if_undecided(run, "whether a function ends here")
@@ -147,7 +147,7 @@ def _leave(run: Run, arguments: Sequence[str]) -> bool | None:
 
 
 def _shift(run: Run, arguments: Sequence[str]) -> bool:
-    """Do `shift`: the next arguments of a function or an entry become the first."""
+    """Run `shift`: drop the first arguments of a function or an entry."""
     words, count = run.state.words or (), "".join(arguments[:1]) or "1"
     if run.state.words is None:
         return True
@@ -156,7 +156,7 @@ def _shift(run: Run, arguments: Sequence[str]) -> bool:
 
 
 def _set_words(run: Run, arguments: Sequence[str]) -> bool:
-    """Do `setparams`: replace the arguments of a function or an entry."""
+    """Run `setparams`: replace the arguments of a function or an entry."""
     if run.state.words is None:
         return False
     _doubt_if_undecided(run, "which arguments a function has")
@@ -165,18 +165,18 @@ def _set_words(run: Run, arguments: Sequence[str]) -> bool:
 
 
 def _doubt_if_undecided(run: Run, what: str) -> None:
-    """Add a trouble if only the boot decides whether the present command is run."""
+    """Record a problem if it is only known at boot time whether the current command runs."""
     if run.undecided != run.called:
         run.troubles.append(f"{run.place}: {what} is decided by the boot")
 
 
-def _give_up(name: str, run: Run, _: Sequence[str]) -> None:
-    """Add a trouble: this command changes the order in which others run, or their arguments."""
+def _unsupported(name: str, run: Run, _: Sequence[str]) -> None:
+    """Record a problem: this command changes the order or the arguments of other commands."""
     run.troubles.append(f"{run.place}: what «{name}» does is not followed")
 
 
 def _load_kernel(run: Run, arguments: Sequence[str]) -> bool:
-    """Do `linux`: the last kernel that is loaded is booted, with the initrds after it."""
+    """Run `linux`: the last kernel that is loaded is booted, with the initrds after it."""
     if arguments:
         kernel, *words = arguments
         run.state.variables |= {KERNEL: kernel, ARGUMENTS: "\0".join(words), INITRDS: ""}
@@ -187,7 +187,6 @@ def _load_kernel(run: Run, arguments: Sequence[str]) -> bool:
 
 
 def _load_initrds(run: Run, arguments: Sequence[str]) -> bool:
-    """Do `initrd`."""
     before, initrds = run.state.variables.get(INITRDS, ""), "\0".join(arguments)
     if before not in {"", initrds}:
         run.state.variables[DOUBT] = "it names more than one initrd"
@@ -196,22 +195,22 @@ def _load_initrds(run: Run, arguments: Sequence[str]) -> bool:
 
 
 def _load_devicetree(run: Run, arguments: Sequence[str]) -> bool:
-    """Do `devicetree`: the last one counts, whichever kernel is loaded; none takes it back."""
+    """Run `devicetree`: the last one counts, for any kernel; without an argument it is reset."""
     run.state.variables[DEVICETREE] = "".join(arguments[:1])
     return True
 
 
 def _search(run: Run, arguments: Sequence[str]) -> bool | None:
-    """Do `search`: by id, label or file it finds the file system of the files that follow."""
+    """Run `search`, which finds the file system of the following files by id, label or file."""
     return _search_by(run, searched(arguments))
 
 
 def searched(arguments: Sequence[str]) -> tuple[str, str]:
     """Return what `search` looks for, and the variable that it sets; empty if it only prints.
 
-    The word after `--set` is the variable only if another one is there to be looked for.
+    The word after `--set` is the variable only if another word remains as the search key.
     """
-    # The word after a hint is its value, if that is not behind `=`.
+    # The word after a hint is its value, unless the value is attached with `=`.
     arguments = [word for before, word in pairwise(("", *arguments)) if before not in _HINTS]
     names = [word for word in arguments if not word.startswith("-")]
     after = [word for before, word in pairwise(arguments) if before in _SET]
@@ -225,7 +224,7 @@ def searched(arguments: Sequence[str]) -> tuple[str, str]:
 
 
 def _search_by(run: Run, arguments: Sequence[str]) -> bool | None:
-    """Do `search.fs_uuid` and the like: a name, the variable, and hints."""
+    """Run `search.fs_uuid` and similar; the arguments are a name, a variable and hints."""
     name, variable = (*arguments, "", "")[:2]
     before = run.state.variables[_ROOT]
     run.assign(variable, f"${{{variable}}}")
@@ -262,7 +261,7 @@ COMMANDS: Final[Mapping[str, Command]] = {
     "false": lambda *_: False,
     "echo": lambda *_: True,
     "insmod": lambda *_: True,
-    "return": _leave,
+    "return": _return,
     "shift": _shift,
     "setparams": _set_words,
     "eval": _run_text,
@@ -270,7 +269,7 @@ COMMANDS: Final[Mapping[str, Command]] = {
     "search": _search,
     **dict.fromkeys(("search.fs_uuid", "search.fs_label", "search.file"), _search_by),
     "configfile": _follow_menu,
-    **{name: partial(_give_up, name) for name in ("break", "continue")},
+    **{name: partial(_unsupported, name) for name in ("break", "continue")},
     **dict.fromkeys(("source", ".", "extract_entries_source"), _follow_file),
     **dict.fromkeys(("linux", "linuxefi", "linux16"), _load_kernel),
     **dict.fromkeys(("initrd", "initrdefi", "initrd16"), _load_initrds),

@@ -1,8 +1,8 @@
 """Evaluates the conditions in GRUB's scripts, as far as they are known before the boot.
 
-Where only the boot decides, the answer is None. The rules are those of grub-core/commands/test.c
-(GRUB 2.06): terms side by side are all required, `-o` separates alternatives, and no term at all
-is true.
+If a condition is only known at boot time, the answer is None. The rules are those of
+grub-core/commands/test.c (GRUB 2.06): adjacent terms must all hold, `-o` separates alternatives,
+and an empty condition is true.
 """
 
 import re
@@ -45,7 +45,7 @@ _FILES: Final = frozenset({"-d", "-e", "-f", "-s"})
 
 
 def is_known(word: str) -> bool:
-    """Return whether no part of a word is decided by the boot."""
+    """Return whether the whole word is known before the boot."""
     return "$" not in word or VARIABLE.search(word) is None
 
 
@@ -75,7 +75,7 @@ def _evaluate(rest: list[str], file_check: FileCheck) -> bool | None:
 
 
 def _is_compared(rest: Sequence[str]) -> bool:
-    """Return whether an operator follows: then GRUB takes any word before it for a value.
+    """Return whether an operator follows: GRUB then treats any word before it as a value.
 
     So `[ a = b -o $x = y ]` compares `-o` with `y` where `$x` is empty.
     """
@@ -111,7 +111,7 @@ def _number(word: str) -> int:
 
 
 def _is_text(word: str, *, empty: bool) -> bool | None:
-    """Return whether a word is (not) empty; text around an unknown value decides it too."""
+    """Return whether a word is (not) empty; text around an unknown value makes it non-empty."""
     if is_known(word):
         return (word == "") == empty
     may_be_empty = VARIABLE.sub("", word) == "" and _NEVER_EMPTY.isdisjoint(VARIABLE.findall(word))

@@ -1,4 +1,4 @@
-"""Makes menu entries from what a run of GRUB's script has put into the menu."""
+"""Builds menu entries from the items that a run of GRUB's script has added to the menu."""
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -30,16 +30,16 @@ _USERS: Final = "--users"
 _OPTIONS: Final = frozenset({"--class", "--hotkey", "--id", "--source", _USERS, _UNRESTRICTED})
 _REFUSED: Final = regex("-[hu]+|--(?:help|usage)(?:=.*)?|--unrestricted=.*", re.DOTALL)
 _REST: Final = "${rest}"
-"""The default within an entry or a submenu: what follows its own name in the default."""
+"""The value of `default` inside an entry or submenu: the part that follows its own name."""
 _SECONDS: Final = regex(r"\s*[0-9]", re.ASCII)
-"""A timeout; GRUB waits where there is no number, also with `-1`."""
+"""A timeout. GRUB waits for a key if the value does not start with a digit, as with `-1`."""
 _HARMLESS: Final = frozenset({"${vt_handoff}", "${trialboot_instead}"})
-"""Variables whose words neither make another boot set nor identify a boot."""
+"""Variables whose values neither change the boot set nor identify a boot."""
 _ON_ROOT: Final = "(${root})"
 RETRY: Final = "initrdfail"
 """A function of Ubuntu's 00_header, and the variable that it saves before each start.
 
-It is 1 after a start that failed, 2 while a one-shot is repeated; userspace deletes it.
+It is 1 after a failed start, 2 while a one-shot is repeated; userspace deletes it.
 """
 
 
@@ -48,7 +48,7 @@ _Start: TypeAlias = Callable[[Mapping[str, str]], Run]
 
 
 class _Heading(NamedTuple):
-    """What stands before the block of an entry or a submenu."""
+    """The arguments and options that precede the block of an entry or a submenu."""
 
     words: tuple[str, ...]
     """Its title, and further arguments."""
@@ -58,7 +58,7 @@ class _Heading(NamedTuple):
 
 @dataclass(slots=True)
 class EntryMaker:
-    """Makes entries and submenus, and stores the first thing that is not understood."""
+    """Builds entries and submenus, and records what is not understood."""
 
     boot_entries: Sequence[EntryFile] | None
     has_retries: bool = False
@@ -77,7 +77,7 @@ class EntryMaker:
         for item in run.items:
             if item.kind == BOOT_ENTRIES:
                 found = self._boot_entries(item)
-                for count, entry in enumerate(found, count):  # noqa: B020  the count goes on
+                for count, entry in enumerate(found, count):  # noqa: B020  keeps counting
                     name = f"{parent.id}>{entry.id}" if parent else entry.id
                     self.entries.append(replace(entry, id=EntryId(name), place=(*above, count)))
                 count += bool(found)
@@ -95,7 +95,7 @@ class EntryMaker:
             inner = run.inside(item, heading.words, {**given, "timeout": "0"})
             if not _SECONDS.match(inner.state.variables["timeout"]):
                 node = replace(node, doubt=node.doubt or f"«{node.title}» waits for a key")
-            # What is not understood in a submenu may change its entries, not those around it.
+            # Code that is not understood in a submenu affects only that submenu's entries.
             self.add(inner, replace(node, perhaps=True) if inner.troubles else node)
             default = inner.state.variables["default"]
             self.submenus.append(replace(node, default="" if default == _REST else default or "0"))
@@ -119,7 +119,7 @@ class EntryMaker:
     def _loaded(
         self, entry: MenuEntry, start: _Start, given: Mapping[str, str], run: Run
     ) -> MenuEntry:
-        """Add what an entry loads, also after a failure if GRUB loads something else then."""
+        """Add what an entry loads, and its arguments after a failed boot if they differ."""
         loaded = _with_files(entry, start(given))
         # In a submenu GRUB does not see the variable, unless it is exported.
         if not self.has_retries or loaded.doubt or RETRY not in run.state.variables:
@@ -151,9 +151,9 @@ class EntryMaker:
 
 
 def in_doubt(entries: Sequence[MenuEntry], once: Sequence[MenuEntry]) -> tuple[MenuEntry, ...]:
-    """Put those entries in doubt that load something else when they are booted once.
+    """Put entries in doubt that load something different when they are booted as a one-shot.
 
-    Our own does, because it tells how it was reached.
+    The known-good entry is exempt: its arguments deliberately record how it was reached.
     """
     others = {(entry.place, entry.id): _loads(entry) for entry in once}
     why = "it loads something else when it is booted once"
@@ -207,7 +207,7 @@ def _doubts(kernel: str, words: Sequence[str], initrds: Sequence[str], run: Run)
 
 
 def _heading(words: Sequence[str]) -> _Heading | None:
-    """Return what the words before a block say; None if GRUB refuses them, and adds no entry."""
+    """Parse the words before a block; None if GRUB rejects them and adds no entry."""
     arguments, options = _arguments(words)
     if not arguments or None in options.values():
         return None
@@ -218,7 +218,7 @@ def _heading(words: Sequence[str]) -> _Heading | None:
 def _arguments(words: Sequence[str]) -> tuple[list[str], dict[str, str | None]]:
     """Return arguments and options as grub_arg_parse does; a bad option has the value None.
 
-    A word that is no option is an argument, also if it begins with a dash.
+    A word that is not a known option is an argument, even if it begins with a dash.
     """
     rest = [*words][::-1]
     arguments: list[str] = []

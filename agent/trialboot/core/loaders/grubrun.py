@@ -1,7 +1,7 @@
 """Runs a GRUB script as GRUB would, as far as that is known before the boot.
 
-Where only the boot decides a condition, all its branches are run side by side: what differs
-between them afterwards is not known, and stands as `${name}` in the values that hold it.
+If a condition is only known at boot time, all its branches are run. A variable that differs
+between them afterwards is unknown, and appears as `${name}` in values that use it.
 """
 
 import re
@@ -31,15 +31,15 @@ _DECIDED_BY_BOOT: Final = (
     "grub_cpu",
     "config_directory",
 )
-_STEPS: Final = 20_000
-"""Commands of one run, without those of its entries: a generated menu has some hundred."""
-_CALLS: Final = 40
+_MAX_STEPS: Final = 20_000
+"""The maximum number of commands in a run, without its entries; a generated menu has hundreds."""
+_MAX_CALL_DEPTH: Final = 40
 _SET_OPTIONS: Final = ("--set", "-s")
 _NO_BLANKS: Final = regex(r"[^ \t\n\r\f\v]+")
 _BLOCK: Final = "${block}"
-"""Stands for a block that is handed to another command than those of the menu."""
+"""Placeholder for a block that is passed to a command other than the menu commands."""
 _FILES: Final = "${files}"
-"""Stands for the files that a pattern finds."""
+"""Placeholder for the files that match a pattern."""
 _IS_PATTERN: Final = regex(r"[/(].*[*?]", re.DOTALL)
 _STATUS: Final[Mapping[bool | None, str]] = {True: "0", False: "1", None: "${status}"}
 
@@ -51,17 +51,17 @@ class Item(NamedTuple):
     words: tuple[str, ...]
     block: Block
     perhaps: bool
-    """Only the boot decides whether the menu has it."""
+    """Whether it is in the menu is only known at boot time."""
     script: str
-    """The file that has it."""
+    """The file that contains it."""
     place: str
     variables: Mapping[str, str]
-    """What `blscfg` replaces in the boot entries; empty for the others."""
+    """The variables that `blscfg` expands in boot entries; empty for other kinds."""
 
 
 @dataclass(slots=True)
 class ScriptState:
-    """The variables and functions of one moment, and GRUB's environment block."""
+    """The variables and functions at one point of a run, and GRUB's environment block."""
 
     variables: dict[str, str]
     block: dict[str, str]
@@ -69,10 +69,10 @@ class ScriptState:
     exported: set[str] = field(default_factory=set)
     status: bool | None = True
     words: tuple[str, ...] | None = None
-    """`$1`, `$2` and on; None outside of functions and entries."""
+    """`$1`, `$2` and so on; None outside of functions and entries."""
 
     def copy(self) -> "ScriptState":
-        """Return a state that may change without this one."""
+        """Return an independent copy."""
         return replace(
             self,
             variables=dict(self.variables),
@@ -86,7 +86,7 @@ def first_state(environment: Mapping[str, str], platform: str = "") -> ScriptSta
     """Return the state in which GRUB begins its menu: the script loads the environment block."""
     variables = {name: f"${{{name}}}" for name in _DECIDED_BY_BOOT}
     variables |= {f"feature_{name}": "y" for name in _FEATURES}
-    # Set by 00_header, where the feature is there.
+    # 00_header sets this if GRUB has the feature.
     variables["menuentry_id_option"] = "--id"
     if platform:
         variables["grub_platform"] = platform
@@ -106,29 +106,29 @@ Source: TypeAlias = Callable[[str], ParsedScript | None]
 
 @dataclass(slots=True)
 class Run:
-    """One run: what it has met so far."""
+    """One run of a script, and what it has collected so far."""
 
     state: ScriptState
     source: Source
     script: str
     """The name of the file that is being run."""
     commands: "Mapping[str, Command]"
-    """What each command does; any other one is left to the boot."""
+    """The simulated commands. The result of any other command is unknown."""
     items: list[Item] = field(default_factory=list)
     values: dict[str, list[str]] = field(default_factory=dict)
     """All values that a variable may have at the end."""
     places: dict[str, str] = field(default_factory=dict)
     """Where a variable was set last."""
     troubles: list[str] = field(default_factory=list)
-    """What is not understood, each with its place."""
+    """What is not understood, each with its file and line."""
     line: int = 0
     undecided: int = 0
-    """How many conditions around the present command only the boot decides."""
+    """The number of enclosing conditions that are only known at boot time."""
     called: int = 0
-    """How many such conditions were open where the present function was called."""
+    """The value of `undecided` when the current function was called."""
     calls: int = 0
     functions: int = 0
-    """How many functions have called one another to get here."""
+    """The depth of nested function calls."""
     steps: int = 0
     returns: bool = False
 
@@ -147,13 +147,13 @@ class Run:
                 self.state.functions[node.name] = node.block
 
     def _is_endless(self) -> bool:
-        if self.steps > _STEPS and not self.troubles:
+        if self.steps > _MAX_STEPS and not self.troubles:
             self.troubles.append(f"{self.place}: its loops do not end")
-        return self.steps > _STEPS
+        return self.steps > _MAX_STEPS
 
     @property
     def place(self) -> str:
-        """The present file and line."""
+        """The current file and line."""
         return f"{self.script}, line {self.line}"
 
     def inside(self, item: Item, words: Sequence[str], variables: Mapping[str, str]) -> "Run":
@@ -174,7 +174,7 @@ class Run:
     # --- conditions and loops ---------------------------------------------------------------
 
     def _if(self, branches: Sequence[tuple[Block, Block]]) -> None:
-        """Run the branch whose condition holds; from one that is not known on, all that may."""
+        """Run the branch whose condition holds; from an unknown one on, all possible ones."""
         for number, (condition, block) in enumerate(branches):
             holds = self._holds(condition)
             if holds is None:
@@ -186,7 +186,7 @@ class Run:
         self.state.status = True
 
     def _holds(self, condition: Block) -> bool | None:
-        """Run a condition; the last command decides, and none is true."""
+        """Run a condition. Its last command decides; an empty condition is true."""
         self.run(condition)
         return self.state.status if condition else True
 
@@ -231,12 +231,12 @@ class Run:
             return
         self.line = command.line
         is_negated = words[0] == "!" and len(words) > 1
-        self._do(words[is_negated:], command.block)
+        self._execute(words[is_negated:], command.block)
         if is_negated and self.state.status is not None:
             self.state.status = not self.state.status
 
-    def _do(self, words: Sequence[str], block: Block | None) -> None:
-        """Do a command of GRUB, else call a function, else assign a value."""
+    def _execute(self, words: Sequence[str], block: Block | None) -> None:
+        """Run a GRUB command, a function or an assignment, in this order of precedence."""
         verb, *arguments = words
         if verb in MENU_ITEMS:
             self._add(verb, arguments, block)
@@ -268,9 +268,9 @@ class Run:
         self.state.status = True
 
     def run_inner(self, block: Block) -> None:
-        """Run the block of a function or another file, unless they call one another for ever."""
+        """Run the block of a function or a sourced file, unless the recursion is too deep."""
         self.calls += 1
-        if self.calls <= _CALLS:
+        if self.calls <= _MAX_CALL_DEPTH:
             self.run(block)
         self.calls -= 1
 
@@ -285,7 +285,7 @@ class Run:
         self.state.words = before
 
     def leave_to_boot(self, arguments: Sequence[str]) -> None:
-        """Mark as unknown what a command sets that only the boot can run."""
+        """Mark the status and the `--set` variables of a command as unknown before the boot."""
         self.state.status = None
         words = iter(arguments)
         for word in words:
@@ -332,7 +332,7 @@ class Run:
             yield current
 
     def _pieces(self, variable: Variable) -> list[str]:
-        """Return the words that a variable adds: the first one to the word in which it stands."""
+        """Return the words that a variable expands to; the first joins the surrounding word."""
         words = self.state.words or ()
         values = list(words) if variable.name in {"@", "*"} else [self._value(variable.name)]
         if not variable.is_quoted:
@@ -351,11 +351,11 @@ class Run:
 
 
 Command: TypeAlias = Callable[[Run, Sequence[str]], bool | None]
-"""Runs one command with its arguments -> whether it succeeds; None if only the boot knows."""
+"""Runs one command with its arguments -> whether it succeeds; None if unknown before the boot."""
 
 
 def _joined(one: ScriptState, other: ScriptState) -> ScriptState:
-    """Return what holds whichever of two ways GRUB takes; the rest is not known."""
+    """Merge the states of two branches; values that differ become unknown."""
     names = one.variables.keys() | other.variables.keys()
     keys = one.block.keys() | other.block.keys()
     return ScriptState(

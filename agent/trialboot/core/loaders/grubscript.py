@@ -1,7 +1,7 @@
 """Parses GRUB's scripts into commands, conditions, loops and functions.
 
-The grammar is that of grub-core/script/parser.y (GRUB 2.06), and as strict. Nothing is run here:
-see `grubrun.py`.
+The grammar is that of grub-core/script/parser.y (GRUB 2.06), and is equally strict. Nothing is run
+here: see `grubrun.py`.
 """
 
 import re
@@ -14,16 +14,16 @@ from trialboot.core.loaders.grubwords import Token, Words, shown, tokens_of
 from trialboot.core.regex import regex
 
 DEEPEST: Final = 60
-"""Blocks within blocks; a generated menu has five."""
-_GRAMMAR: Final = frozenset({
+"""The maximum nesting depth of blocks; a generated menu reaches five."""
+_KEYWORDS: Final = frozenset({
     *("if", "then", "elif", "else", "fi", "for", "in", "while", "until", "do", "done"),
     *("function", "case", "esac", "select", "[[", "]]"),
 })  # fmt: skip
-"""Words that are no command of their own."""
+"""Keywords, which cannot be commands."""
 _SIGNS: Final = frozenset({"[[", "]]"})
-"""Words that may not even follow a command."""
+"""Keywords that cannot be arguments either."""
 _END: Final = "\0"
-"""The sign behind the last token."""
+"""The sign after the last token."""
 _SHOWN: Final = {"\n": "the end of the line", _END: "the end of the file"}
 _NAME: Final = regex(r"[A-Za-z_]\w*", re.ASCII)
 
@@ -63,12 +63,12 @@ Node: TypeAlias = Simple | If | ScriptLoop | Function
 Block: TypeAlias = tuple[Node, ...]
 
 
-@lru_cache(maxsize=8)  # a host's own menu is read several times in one look
+@lru_cache(maxsize=8)  # the host's menu is read several times for one snapshot
 def parse_script(text: str) -> Block:
     """Parse a script.
 
-    Raises `LoaderError` with the line if blocks lie too deep within one another, and where GRUB
-    finds a syntax error: it leaves out the whole block around it, but may run the lines behind it.
+    Raises `LoaderError` with the line number if blocks are nested too deeply, or if GRUB would
+    find a syntax error. GRUB then skips the whole enclosing block, but may run the lines after it.
     """
     tokens = [*tokens_of(text)]
     return _Parser([Token(tokens[-1].line, _END), *tokens[::-1]]).script()
@@ -82,7 +82,7 @@ class _Parser:
     depth: int = 1
 
     def script(self) -> Block:
-        """Parse all that is left. Functions are defined here alone, not within a block."""
+        """Parse all remaining tokens. Functions can only be defined here, not inside a block."""
         nodes: list[Node] = []
         begin = 0
         self._skip_lines()
@@ -108,9 +108,9 @@ class _Parser:
         return Function(name, block)
 
     def _commands(self, *ends: str, may_run_on: bool = False) -> Block:
-        """Parse at least one command, up to one of the words that end them, which stays.
+        """Parse one or more commands up to a word of `ends`, which is not consumed.
 
-        `may_run_on`: nothing needs to separate the last command from that word.
+        With `may_run_on`, that word may follow the last command without a separator.
         """
         self._skip_lines()
         self.depth += 1
@@ -136,8 +136,8 @@ class _Parser:
         if verb in {"while", "until"}:
             self._take(verb)
             condition = self._commands("do")
-            return ScriptLoop(verb, condition, self._repeated())
-        if self.rest[-1].sign or verb in _GRAMMAR:
+            return ScriptLoop(verb, condition, self._loop_body())
+        if self.rest[-1].sign or verb in _KEYWORDS:
             raise self._error()
         line, words = self.rest[-1].line, self._words()
         if self._next() != "{":
@@ -165,17 +165,17 @@ class _Parser:
         words = self._words()
         self._take(";", "\n")
         self._skip_lines()
-        return ScriptLoop("for", (), self._repeated(), name, words)
+        return ScriptLoop("for", (), self._loop_body(), name, words)
 
-    def _repeated(self) -> Block:
-        """Parse what a loop repeats."""
+    def _loop_body(self) -> Block:
+        """Parse the body of a loop."""
         self._take("do")
         block = self._commands("done")
         self._take("done")
         return block
 
     def _words(self) -> Words:
-        """Parse the words up to the next sign: behind the first one those of the grammar too."""
+        """Parse the words up to the next sign; after the first, keywords are ordinary words."""
         words = []
         while not self.rest[-1].sign:
             if self._next() in _SIGNS:
@@ -185,7 +185,7 @@ class _Parser:
 
     def _name(self) -> str:
         name = self._next()
-        if name in _GRAMMAR or not _NAME.fullmatch(name):
+        if name in _KEYWORDS or not _NAME.fullmatch(name):
             raise self._error()
         return self._take(name)
 

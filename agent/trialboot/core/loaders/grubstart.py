@@ -1,7 +1,7 @@
-"""Tells which file GRUB goes on with: from what is built into its image to the menu that it shows.
+"""Follows GRUB's chain of files, from the configuration in its image to the menu that it shows.
 
-A small script on the ESP usually looks for a file system and hands over to the menu there. What a
-search finds is kept as what it searches for: only the host knows its own disks.
+A small script on the ESP usually looks for a file system and hands over to the menu there. The
+result of a search is represented by its search key, because only the host knows its disks.
 """
 
 import re
@@ -27,15 +27,15 @@ UUID: Final = "UUID"
 LABEL: Final = "label"
 FILE: Final = "file"
 PARTITION: Final = "partition"
-"""By its number, on the disk from which GRUB was started."""
+"""A partition given by its number, on the disk from which GRUB was started."""
 
 _MEMDISK: Final = "(memdisk)"
-_LOOKS_AROUND: Final = f"normal {_MEMDISK}"
-"""What Debian's signed images begin with: the script there looks for a menu on the ESP."""
+_MEMDISK_SCRIPT: Final = f"normal {_MEMDISK}"
+"""The first command of Debian's signed images; its script searches the ESP for a menu."""
 _ON_DEVICE: Final = regex(r"\(([^()]*)\)(.*)", re.DOTALL)
 _SAME_DISK: Final = regex(r",(?:gpt|msdos)?([0-9]{1,4})", re.ASCII)
 _FOUND: Final = regex(r"found([0-9]+)", re.ASCII)
-"""Stands for the result of a search, by its number."""
+"""Placeholder for the result of a search, by its number."""
 _KINDS: Final[Mapping[str, str]] = {
     **dict.fromkeys(("--fs-uuid", "-u"), UUID),
     **dict.fromkeys(("--label", "-l"), LABEL),
@@ -50,22 +50,22 @@ _ROOT: Final = "root"
 
 
 class MenuPlace(NamedTuple):
-    """A file that GRUB reads, with how it finds the file system."""
+    """A file that GRUB reads, and how it finds the file system."""
 
     by: str
-    """One of the words above; empty if only the boot knows the file system."""
+    """One of the constants above; empty if the file system is only known at boot time."""
     name: str
-    """What it is found by: a UUID, a label, a file, or a number."""
+    """The search key: a UUID, a label, a file, or a number."""
     path: str
     """From the root of the file system."""
 
 
 class MenuStep(NamedTuple):
-    """A file that may be the next one."""
+    """A file that GRUB may read next."""
 
     place: MenuPlace
     perhaps: bool = False
-    """Only the boot decides whether GRUB tries it."""
+    """Whether GRUB tries it is only known at boot time."""
 
 
 Files: TypeAlias = Callable[[str], str | None]
@@ -87,39 +87,39 @@ def first_steps(
 ) -> tuple[MenuStep, ...] | Unknown:
     """Return the files in which an image of GRUB looks for its menu, in this order.
 
-    `folder` is that of the image on the ESP. If the image cannot be read, it is taken for one that
-    reads the file beside it, as the signed images of all distributions do.
+    `folder` is the image's folder on the ESP. An unreadable image is assumed to read the file next
+    to it, as the signed images of all distributions do.
     """
     beside = MenuPlace(STARTED_FROM, "", f"{folder}/{MENU}")
     if isinstance(image, Unknown):
         return (MenuStep(beside),)
     if image.prefix.startswith(_MEMDISK):
         return Unknown("the image of GRUB has its menu built in")
-    journey = _Journey(files, folder, image.prefix)
-    if image.script and not image.script.startswith(_LOOKS_AROUND):
-        found = journey.follow(image.script)
-        return found if isinstance(found, Unknown) else (*found.steps, MenuStep(journey.menu))
-    own = journey.menu
+    follower = _Follower(files, folder, image.prefix)
+    if image.script and not image.script.startswith(_MEMDISK_SCRIPT):
+        found = follower.follow(image.script)
+        return found if isinstance(found, Unknown) else (*found.steps, MenuStep(follower.menu))
+    own = follower.menu
     if own == beside:
         return (MenuStep(own),)
     if image.script:
         return MenuStep(own), MenuStep(beside)
-    # GRUB of Fedora and RHEL looks beside its image first; others know only their own folder.
+    # Fedora's and RHEL's GRUB looks next to its image first; others use only their own folder.
     return MenuStep(beside, perhaps=True), MenuStep(own)
 
 
 def follow(text: str, folder: str, files: Files) -> Followed | Unknown:
-    """Run a script that lies in a folder of the ESP, up to where it hands over to another file."""
-    return _Journey(files, folder, folder).follow(text)
+    """Run a script from a folder of the ESP until it hands over to another file."""
+    return _Follower(files, folder, folder).follow(text)
 
 
 @dataclass(slots=True)
-class _Journey:
-    """The way of one GRUB through its scripts."""
+class _Follower:
+    """The path of one GRUB through its scripts."""
 
     files: Files
     folder: str
-    """That of the script or the image, on the ESP."""
+    """The folder of the script or the image, on the ESP."""
     prefix: str
     """GRUB's variable: the folder of its menu and modules."""
     steps: list[MenuStep] = field(default_factory=list)
@@ -134,7 +134,7 @@ class _Journey:
 
     @property
     def menu(self) -> MenuPlace:
-        """The menu that GRUB reads if nothing tells it another one."""
+        """The menu that GRUB reads unless a script names another one."""
         return self._place(f"{self.prefix}/{MENU}", "")
 
     def follow(self, text: str) -> Followed | Unknown:
@@ -185,14 +185,14 @@ class _Journey:
         return None if text is None else ParsedScript(place.path, parse_script(text))
 
     def _hand_over(self, run: Run, arguments: Sequence[str]) -> bool | None:
-        """Do `configfile`: GRUB does not come back from a menu."""
+        """Run `configfile`: GRUB does not return from a menu."""
         for path in arguments[:1]:
             place = self._place(path, run.state.variables[_ROOT])
             self.steps.append(MenuStep(place, perhaps=run.undecided > 0))
         return None
 
     def _source(self, run: Run, arguments: Sequence[str]) -> bool | None:
-        """Do `source`: run a file of the ESP in its place; one elsewhere has the menu."""
+        """Run `source`: a file on the ESP runs inline; a file elsewhere counts as the menu."""
         place = self._place("".join(arguments[:1]), run.state.variables[_ROOT])
         if place.by != STARTED_FROM:
             return self._hand_over(run, arguments)
@@ -201,19 +201,19 @@ class _Journey:
     # --- searches ---------------------------------------------------------------------------
 
     def _search(self, run: Run, arguments: Sequence[str]) -> bool | None:
-        """Do `search`: by UUID, label or file it finds a file system."""
+        """Run `search`, which finds a file system by UUID, label or file."""
         by = next((_KINDS[word] for word in arguments if word in _KINDS), "")
         return self._search_by(by, run, searched(arguments))
 
     def _search_by(self, by: str, run: Run, arguments: Sequence[str]) -> bool | None:
-        """Do `search.fs_uuid` and the like: a name, the variable, and hints."""
+        """Run `search.fs_uuid` and similar; the arguments are a name, a variable and hints."""
         name, variable = (*arguments, "", "")[:2]
-        is_told = by and name and is_known(name)
-        run.assign(variable, self._found(by, name) if is_told else f"${{{variable}}}")
+        is_named = by and name and is_known(name)
+        run.assign(variable, self._found(by, name) if is_named else f"${{{variable}}}")
         return None
 
     def _found(self, by: str, name: str) -> str:
-        """Return what stands for the result of a search; the same for an equal one."""
+        """Return the placeholder for the result of a search; equal searches share one."""
         if (by, name) not in self.searches:
             self.searches.append((by, name))
         return f"found{self.searches.index((by, name))}"

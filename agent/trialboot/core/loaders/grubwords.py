@@ -17,14 +17,14 @@ VARIABLE: Final = regex(r"\$\{\w+\}")
 
 
 class Variable(NamedTuple):
-    """A variable in a word. GRUB splits the value of one without quotes at its blanks."""
+    """A variable in a word. If it is unquoted, GRUB splits its value at blanks."""
 
     name: str
     is_quoted: bool
 
 
 class Pattern(str):
-    """Text with `*` or `?` and without quotes: GRUB may look for files with such names."""
+    """Unquoted text with `*` or `?`, which GRUB may expand to file names."""
 
     __slots__ = ()
 
@@ -41,7 +41,7 @@ class Token(NamedTuple):
     """Empty for a word."""
     word: Word = ""
     is_plain: bool = False
-    """The word has neither quotes nor variables: it may be one of the grammar, such as `if`."""
+    """The word has neither quotes nor variables: it may be a keyword, such as `if`."""
 
 
 _NAME: Final = r"(?:[A-Za-z_]\w*(?!\w)|[0-9]+(?![0-9])|[?*@\#])"
@@ -111,8 +111,8 @@ def tokens_of(text: str) -> Iterator[Token]:
 def as_command_line(arguments: Command) -> str:
     r"""Return the command line that GRUB 2.06 passes to a kernel (grub_create_loader_cmdline).
 
-    Newer versions do not double the backslash of `\xHH`: `entry_of` accepts both. Variables
-    count as not set: GRUB drops such a word.
+    Newer versions do not double the backslash of `\xHH`: `entry_of` accepts both. Variables are
+    treated as unset, and GRUB drops a word that is then empty.
     """
     plain = (VARIABLE.sub("", word) for word in arguments)
     escaped = (_ESCAPED.sub(r"\\\g<0>", word) for word in plain if word)
@@ -138,14 +138,14 @@ def _quoted(passed: str) -> str:
 
 
 def _parts(written: str) -> Iterator[str | Variable]:
-    """Yield what a word consists of: text, and variables that the run replaces."""
+    """Yield the parts of a word: text, and variables that are expanded when the script runs."""
     for part in _PART.finditer(written):
         kind = str(part.lastgroup)
         if kind == "name":
             yield Variable(part["name"], is_quoted=False)
         elif kind == "double":
             yield from _in_double(part["double"])
-        elif part[0] != "\\\n":  # there the line goes on, and so does the word
+        elif part[0] != "\\\n":  # a line continuation does not end the word
             is_pattern = kind == "plain" and _WILD.search(part[kind])
             yield Pattern(part[kind]) if is_pattern else part[kind]  # an empty text makes a word
 

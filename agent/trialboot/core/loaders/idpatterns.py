@@ -6,7 +6,7 @@ from typing import Final
 from trialboot.core.regex import regex
 
 _Ranges = tuple[tuple[str, str], ...]
-"""One character of a pattern: the lowest and the highest character of each range that fits."""
+"""One character of a pattern: the lowest and the highest character of each matching range."""
 Pattern = list[list[_Ranges]]
 """The parts of a pattern between its `*`."""
 _ANY: Final[_Ranges] = (("\0", "\U0010ffff"),)
@@ -20,7 +20,7 @@ _RANGE: Final = regex(r"\\?(.)(?:-\\?(.))?", re.DOTALL)
 
 
 def escape(text: str) -> str:
-    """Return a pattern that fits only this text."""
+    """Return a pattern that matches only this text."""
     return _SPECIAL.sub(_ESCAPED, text)
 
 
@@ -50,7 +50,7 @@ def _ranges(token: re.Match[str]) -> _Ranges:
 
 
 def fits(pattern: Pattern, name: str) -> bool:
-    """Return whether a name fits a pattern."""
+    """Return whether a name matches a pattern."""
     first, *others = pattern
     if not others:
         return len(first) == len(name) and _fits_at(first, name, 0)
@@ -58,7 +58,7 @@ def fits(pattern: Pattern, name: str) -> bool:
         return False
     *middle, last = others
     at = len(first)
-    for segment in middle:  # the leftmost place is always the best
+    for segment in middle:  # the leftmost match is always the best
         places = range(at, len(name) - len(segment) + 1)
         place = next((p for p in places if _fits_at(segment, name, p)), None)
         if place is None:

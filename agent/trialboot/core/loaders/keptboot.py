@@ -1,4 +1,4 @@
-"""Defines a kept boot set as boot loaders know it."""
+"""Defines a kept boot set as boot loaders see it."""
 
 from trialboot.core.bootset import BootSet
 from trialboot.core.dataclass import dataclass
@@ -6,17 +6,17 @@ from trialboot.core.dataclass import dataclass
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class KeptBoot:
-    """What a boot loader needs to know of a kept boot set, so that it need not know the vault."""
+    """The parts of a kept boot set that a loader needs, independent of the vault's layout."""
 
     boot_set: BootSet
     kernel: str
     """The path on the host, on a file system that the boot loader can read."""
     initrds: tuple[str, ...] = ()
-    """Their paths, in the order of loading. With kept trees, the last is the second initrd."""
+    """The paths, in loading order. With kept trees, the last one is the second initrd."""
     devicetree: str = ""
-    """Its path, if the boot set has one."""
+    """The path; empty if the boot set has no device tree."""
     words: tuple[str, ...] = ()
-    """`trialboot.*` words for the command line: the fingerprint, and where the kept trees are."""
+    """The `trialboot.*` kernel arguments: the fingerprint, and the location of the kept trees."""
 
     @property
     def named_files(self) -> tuple[tuple[str, str], ...]:

@@ -1,6 +1,6 @@
 """Finds the entry of a boot menu that the loader would boot next, or that the host itself wants.
 
-Defaults are followed as the menu's own loader does: GRUB (grub-core/normal/menu.c, also as Fedora
+Defaults are resolved as the menu's own loader does: GRUB (grub-core/normal/menu.c, also as Fedora
 and RHEL patch it) or systemd-boot (`systemdboot.py`).
 """
 
@@ -22,7 +22,7 @@ KNOWN_GOOD: Final = EntryId(words.KNOWN_GOOD)
 
 GRUB: Final = "grub"
 GRUB2: Final = "GRUB in /boot/grub2 without boot entries"
-"""That of openSUSE and CentOS 7."""
+"""The GRUB of openSUSE and CentOS 7."""
 GRUB_BLS: Final = "grub-bls"
 """GRUB with a menu from `loader/entries` (Fedora, RHEL): it looks up names before numbers."""
 SYSTEMD_BOOT: Final = "systemd-boot"
@@ -36,22 +36,22 @@ ADMIN_SAVED: Final = "trialboot_admin_saved"
 BOOT_WORD: Final = "trialboot.boot"
 FIRMWARE_WORD: Final = "trialboot.firmware"
 INSTEAD_WORD: Final = "trialboot.instead"
-"""Added to the known-good's command line if a one-shot was used up but not booted."""
+"""Added to the known-good's command line if a one-shot was consumed but not booted."""
 KEXEC_WORD: Final = "trialboot.kexec"
-"""Added to the command line of a candidate that kexec starts: a token, good for one start."""
+"""Added to the command line of a candidate that kexec starts: a token, valid for one start."""
 MODULES_WORD: Final = "trialboot.modules"
 
 BOOT_NEXT: Final = "boot-next"
 """The one-shot is carried by a second copy of GRUB, which only UEFI's BootNext starts."""
 OWN_BLOCK: Final = "own-block"
-"""It is carried by our own environment block, on a partition that GRUB can write."""
+"""The one-shot is carried by our own environment block, on a partition that GRUB can write."""
 RAID_MEMBER: Final = "raid-member"
-"""It is carried by such a block in the boot sectors of a RAID member."""
+"""The one-shot is carried by our own block in the boot sectors of a RAID member."""
 KEXEC: Final = "kexec"
-"""It is carried by Linux: the reboot starts the candidate by kexec, without the boot loader."""
+"""The one-shot is carried by Linux: the reboot starts it by kexec, without the boot loader."""
 
 NOT_STARTED: Final = "the firmware has not started what BootNext named, and BootNext is gone"
-"""Said of a one-shot that is still written down, and that nothing boots any more."""
+"""The doubt about a one-shot that is still recorded, but that will no longer be booted."""
 TWICE: Final = "an entry before it has the same id, and GRUB takes the first: rename one"
 """The doubt about an entry that cannot be reached by its id."""
 NEEDS_INITRD: Final = (
@@ -59,20 +59,20 @@ NEEDS_INITRD: Final = (
     "candidate gets no such try: remove GRUB_FORCE_PARTUUID from the files in "
     "/etc/default/grub.d, run update-grub, and reboot"
 )
-_DIGITS: Final = 10
-"""No index has so many digits; int() fails with some thousand."""
+_TOO_MANY_DIGITS: Final = 10
+"""No index has this many digits. The limit exists because int() fails on several thousand."""
 _PARTS: Final = regex(r"(?:>>|[^>])+")
 _FIRST_PART: Final = regex(r"(?:>>|[^>])*")
 _ODD_NUMBER: Final = regex(r"(?!(?:0|[1-9][0-9]*)\Z)\s*[0-9]", re.ASCII)
-"""What GRUB takes for a number in its own way: blanks before it, `010`, `0x2`, `2x`."""
+"""Text that GRUB parses as a number in its own way: leading blanks, `010`, `0x2`, `2x`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MenuEntry:
     """One entry of the menu.
 
-    Paths are those of GRUB, without `/boot` if that is a separate file system. For systemd-boot
-    they are paths of the host.
+    Paths are as GRUB sees them, without `/boot` if that is a separate file system. For
+    systemd-boot they are paths of the host.
     """
 
     id: EntryId
@@ -89,31 +89,31 @@ class MenuEntry:
     doubt: str = ""
     """Why it is not known what the entry boots; empty if it is known."""
     name: str = ""
-    """Its present name in systemd-boot: the file name with its counters of tries."""
+    """Its current name in systemd-boot: the file name, including boot counters."""
     image: UnifiedImage | None = None
     """The content of `kernel` if that is a unified kernel image: kernel, initrd, command line."""
     unrestricted: bool = False
-    """GRUB boots it without a password, also if the menu has superusers."""
+    """GRUB boots it without a password, even if the menu has superusers."""
     perhaps: bool = False
-    """Only the boot decides whether the menu has this entry, and so the numbers of later ones."""
+    """Whether this entry exists, and so the index of later ones, is only known at boot time."""
     disk: str = ""
-    """How it finds the file system of its files: by UUID, label or file, or by GRUB's `(device)`.
+    """The file system of its files, given as a UUID, label or file, or as GRUB's `(device)`.
 
-    Empty if it does not say.
+    Empty if the entry does not specify one.
     """
     hint: tuple[str, str] = ("", "")
-    """The device that it names before a search, and what it searches for: they should be one."""
+    """The device set before a `search`, and the search key. Both should name one file system."""
     default: str = ""
-    """Of a submenu: the default that its own script sets; empty if it sets none."""
+    """For a submenu, the default that its own script sets; empty if it sets none."""
     again: str = ""
-    """The arguments with which GRUB starts it after a boot that failed, then with an initrd.
+    """The arguments that GRUB uses after a failed boot, when it also loads an initrd.
 
-    Ubuntu's cloud images do. Empty if it is always started in one way.
+    Ubuntu's cloud images do this. Empty if the entry always starts the same way.
     """
 
     @property
     def files(self) -> tuple[str, ...]:
-        """All that it loads, the kernel first."""
+        """All files that it loads, the kernel first."""
         return (self.kernel, *self.initrds, *filter(None, [self.devicetree]))
 
 
@@ -124,7 +124,7 @@ class Carrier:
     kind: str
     """`boot-next`, `own-block`, `raid-member` or `kexec`."""
     folder: str
-    """Mount point of the partition on this host; of a RAID member our file system's number."""
+    """The partition's mount point; for a RAID member, the serial number of our file system."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -139,7 +139,7 @@ class Menu:
     default_spec: str
     """`saved`, or the id, title or index in the generated file.
 
-    With systemd-boot the id that its settings lead to; empty if they lead to none.
+    With systemd-boot, the id that its settings select; empty if they select none.
     """
     saved: str = ""
     once: str = ""
@@ -151,19 +151,19 @@ class Menu:
     known_good: Fingerprint | str = ""
     """The fingerprint that our own entry boots; empty without one."""
     loader: str = GRUB
-    """`grub`, `grub-bls`, `systemd-boot`, or what to call another one, which is only read."""
+    """`grub`, `grub-bls`, `systemd-boot`, or the display name of a read-only loader."""
     untried: str = ""
-    """Why nothing can be tried with a loader that is only read: what it lacks."""
+    """For a read-only loader, the missing feature that prevents trials."""
     adds_words: bool = False
     """The loader adds words of its own to the arguments of its entries."""
     booted: str = ""
-    """The entry of the present boot, as systemd-boot has named it, or as a board's files tell."""
+    """The entry of the current boot, as reported by systemd-boot or by a board's files."""
     carrier: Carrier | None = None
     """Where this menu reads the one-shot; None for GRUB's environment block."""
     asks_password: bool = False
     """GRUB has superusers: an entry that is not unrestricted waits for a password."""
     sets_default: str = ""
-    """The place that sets the default whatever is to boot once; empty if GRUB obeys a one-shot."""
+    """The file and line that override a one-shot's default; empty if GRUB obeys one-shots."""
     waits: str = ""
     """Why the loader waits at its menu instead of booting by itself; empty if it does not wait."""
 
@@ -192,14 +192,15 @@ def next_entry(menu: Menu) -> Resolved | Unknown:
 
 
 def has_once(menu: Menu) -> bool:
-    """Return whether the loader boots something once, or may do so."""
+    """Return whether a one-shot is set, or may be set."""
     return bool(menu.once) or menu.once_doubt not in {"", NOT_STARTED}
 
 
 def once_of(menu: Menu) -> EntryId | Unknown | None:
     """Return the entry that the loader boots once; None without a one-shot.
 
-    A name that leads to no entry for certain is returned as it is: ours is always the entry's id.
+    A name that does not resolve with certainty is returned unchanged, because our one-shot is
+    always the entry's id.
     """
     if menu.once_doubt not in {"", NOT_STARTED}:
         return Unknown(menu.once_doubt)
@@ -223,13 +224,13 @@ def against_default(menu: Menu) -> str | Unknown:
         return default
     if default.entry.id != KNOWN_GOOD:
         return "the boot loader's default is no longer the known-good"
-    # Our entry is the first only until somebody puts another one before it.
+    # Being first is not enough: somebody may put another entry before ours.
     by_chance = default.fell_back or not default.spec
     return "the boot loader has no default, and takes the first of its menu" if by_chance else ""
 
 
 def obstacles(menu: Menu, entry: MenuEntry) -> Iterator[str]:
-    """Yield why GRUB would not start an entry by itself, but wait at the console."""
+    """Yield why GRUB would wait at the console instead of starting an entry."""
     if entry.again and entry.arguments == entry.again:
         yield NEEDS_INITRD
     if menu.waits:
@@ -252,14 +253,14 @@ def known_good_of(entries: Sequence[MenuEntry]) -> str:
 def wanted_entry(menu: Menu) -> Resolved | Unknown:
     """Return the entry that the host's own configuration boots by default, without us.
 
-    A one-shot does not count. If the host's default is `saved`, the entry counts that an operator
-    saved after us (grub-set-default), or else the one that was saved before us.
+    A one-shot does not count. If the host's default is `saved`, the result is the entry that an
+    operator saved after ours (grub-set-default), or otherwise the one saved before ours.
     """
-    spec, asks = menu.host_default or menu.default_spec, "the host's own default"
+    spec, setting = menu.host_default or menu.default_spec, "the host's own default"
     if spec == SAVED:
         spec = menu.admin_saved if menu.saved == KNOWN_GOOD else menu.saved
-        asks = "the host's own saved default"
-    return _resolve(_without_known_good(menu), spec, asks)
+        setting = "the host's own saved default"
+    return _resolve(_without_known_good(menu), spec, setting)
 
 
 def _without_known_good(menu: Menu) -> Menu:
@@ -279,7 +280,7 @@ def _moved(entry: MenuEntry, removed: int) -> MenuEntry:
     return replace(entry, place=(first - (first > removed), *rest))
 
 
-def _resolve(menu: Menu, spec: str, asks: str) -> Resolved | Unknown:
+def _resolve(menu: Menu, spec: str, setting: str) -> Resolved | Unknown:
     """Follow a default through the submenus as GRUB does: number, id or title, else the first.
 
     Other loaders have no submenus and no numbers.
@@ -291,7 +292,7 @@ def _resolve(menu: Menu, spec: str, asks: str) -> Resolved | Unknown:
         part, rest = _cut(rest) if menu.loader in GRUBS else (spec, "")
         if menu.loader in {GRUB, GRUB2} and _ODD_NUMBER.match(part):
             why = "GRUB versions differ over names that start with a digit"
-            return Unknown(f"{asks} «{spec}»: {why}")
+            return Unknown(f"{setting} «{spec}»: {why}")
         named = GRUBS.get(menu.loader, _exactly)(level, part)
         fell_back = fell_back or (named is None and bool(part))
         node = named or level[0]
@@ -299,30 +300,30 @@ def _resolve(menu: Menu, spec: str, asks: str) -> Resolved | Unknown:
         unsure = next((known for known in counted if known.perhaps), None)
         if unsure is not None:
             why = f"whether the menu has «{unsure.title}» is decided by the boot"
-            return Unknown(f"{asks} «{spec}»: {why}")
+            return Unknown(f"{setting} «{spec}»: {why}")
         if node not in menu.submenus:
-            return _resolved(node, spec, asks, fell_back=fell_back)
+            return _resolved(node, spec, setting, fell_back=fell_back)
         if "$" in node.default:
             why = f"the boot decides which entry of «{node.title}» is its default"
-            return Unknown(f"{asks} «{spec}»: {why}")
+            return Unknown(f"{setting} «{spec}»: {why}")
         rest = node.default or rest
         place = node.place
     if menu.loader == SYSTEMD_BOOT and not menu.entries:
         return Unknown("no entry of systemd-boot is there: is its partition (the ESP) mounted?")
-    return Unknown(f"{asks} «{spec}» leads to an empty menu")
+    return Unknown(f"{setting} «{spec}» leads to an empty menu")
 
 
 def _cut(spec: str) -> tuple[str, str]:
-    """Return the name for the present level, and what is left for the submenu below it."""
+    """Split a default into the name for the current level and the rest for its submenu."""
     match = _FIRST_PART.match(spec)
     end = match.end() if match else 0
     return spec[:end], spec[end + 1 :]
 
 
-def _resolved(entry: MenuEntry, spec: str, asks: str, *, fell_back: bool) -> Resolved | Unknown:
+def _resolved(entry: MenuEntry, spec: str, setting: str, *, fell_back: bool) -> Resolved | Unknown:
     if entry.doubt:
-        return Unknown(f"{asks} «{spec}» leads to «{entry.id}»: {entry.doubt}")
-    why = f"{asks} «{spec}»"
+        return Unknown(f"{setting} «{spec}» leads to «{entry.id}»: {entry.doubt}")
+    why = f"{setting} «{spec}»"
     if fell_back:
         why += " names nothing: the first entry"
     return Resolved(entry, why, fell_back, spec)
@@ -342,7 +343,8 @@ def _numbered_first(level: list[MenuEntry], part: str) -> MenuEntry | None:
 def _named_first(level: list[MenuEntry], part: str) -> MenuEntry | None:
     """Return the entry that GRUB of Fedora and RHEL finds (`get_entry_number_helper`).
 
-    For it an id that begins with digits, as a machine id may, is a name and not a bad number.
+    This GRUB treats an id that begins with digits, such as a machine id, as a name and not as an
+    invalid number.
     """
     return _named(level, part) or _numbered(level, part)
 
@@ -352,7 +354,7 @@ def _exactly(level: list[MenuEntry], part: str) -> MenuEntry | None:
 
 
 def _numbered(level: list[MenuEntry], part: str) -> MenuEntry | None:
-    index = int(part) if _is_number(part) and len(part) < _DIGITS else len(level)
+    index = int(part) if _is_number(part) and len(part) < _TOO_MANY_DIGITS else len(level)
     return level[index] if index < len(level) else None
 
 
@@ -371,5 +373,5 @@ GRUBS: Final = {GRUB: _numbered_first, GRUB2: _numbered_first, GRUB_BLS: _named_
 """How each GRUB finds the entry that a default names: by number, id or title.
 
 A GRUB has submenus, and puts the kernel's path on the command line. With other loaders the
-arguments say which entry runs.
+arguments identify which entry runs.
 """

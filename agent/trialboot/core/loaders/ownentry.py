@@ -1,8 +1,8 @@
 """Finds what others have changed in the known-good's entry, and what they have copied from it.
 
-Tools that change the options of every boot entry change this one too. Its words name kept files,
-and are for no other kernel. Who copies the running command line copies them, too: kernel-install
-without /etc/kernel/cmdline, or a person.
+Tools that change the options of every boot entry change this one too. Its arguments name kept
+files, and are not valid for any other kernel. Anything that copies the running command line also
+copies them: kernel-install without /etc/kernel/cmdline, or a person.
 """
 
 import re
@@ -21,12 +21,12 @@ _COMMANDS: Final = frozenset({
     *("load_video", "insmod", "set", "search", "cryptomount", "[", "true", "echo"),
     *("linux", "initrd", "devicetree"),
 })  # fmt: skip
-"""What 09_trialboot writes into its entry, with what grub-mkconfig_lib adds to find the disk."""
+"""The commands that 09_trialboot writes, plus those of grub-mkconfig_lib that find the disk."""
 _FOR_GRUB: Final = {"grub_users": "$grub_users"}
-"""Keys that a boot loader heeds beside files and options, with what ours has there."""
+"""Keys other than files and options that a boot loader obeys, with their values in our entry."""
 _FOR_SYSTEMD_BOOT: Final = {"sort-key": "00-trialboot", "devicetree-overlay": ""}
 _WORD: Final = r"(?:trialboot\.[a-z]+=|initrd=\\trialboot\\)"
-"""The start of such a word. systemd-boot adds the `initrd=` of each initrd that it loads."""
+"""The start of a known-good argument. systemd-boot adds an `initrd=` for each loaded initrd."""
 _COPIED: Final = regex(rf"[ \t]{_WORD}[^ \t\r\n]*")
 _ANYWHERE: Final = regex(rf"(?:^|(?<=[\s\"'])){_WORD}")
 _OPTIONS: Final = regex(r"^[ \t]*options[ \t].*\n?", re.MULTILINE)
@@ -37,8 +37,8 @@ _NOTE: Final = regex(r"^[ \t]*#.*", re.MULTILINE)
 def other_arguments(found: str, written: str) -> str:
     """Return how a command line differs from the one that was written; empty if it does not.
 
-    Blanks between the words do not count, because the kernel skips them, nor do the words that
-    boot loader and trialboot add.
+    Whitespace is ignored, as the kernel ignores it. So are the arguments that the boot loader and
+    trialboot add.
     """
     found, written = plain_command_line(found), plain_command_line(written)
     if found == written:
@@ -57,7 +57,7 @@ def other_arguments(found: str, written: str) -> str:
 def other_commands(text: str) -> tuple[str, ...]:
     """Return the commands of our entry in a grub.cfg that 09_trialboot does not write.
 
-    Of several entries with our id GRUB takes the first. Raises `LoaderError`.
+    If several entries have our id, GRUB uses the first. Raises `LoaderError`.
     """
     entries = (
         node.block
@@ -73,7 +73,7 @@ def other_commands(text: str) -> tuple[str, ...]:
 
 
 def _simple(block: Block) -> Iterator[Simple]:
-    """Yield the commands of a block, also those of its conditions and loops."""
+    """Yield the commands of a block, including those in its conditions and loops."""
     for node in block:
         if isinstance(node, Simple):
             yield node
@@ -85,9 +85,10 @@ def _simple(block: Block) -> Iterator[Simple]:
 
 
 def other_lines(text: str, loader: str) -> tuple[str, ...]:
-    """Return what else our file in `loader/entries` says that its boot loader heeds.
+    """Return other changes to our file in `loader/entries` that affect its boot loader.
 
-    A title is for people, and no loader knows all keys.
+    The title is ignored because it is only displayed, and so are keys that the loader does not
+    use.
     """
     is_grub = loader == GRUB_BLS
     found = dict(reversed(pairs_of(text))) if is_grub else dict(keys_of(text))
@@ -99,20 +100,21 @@ def other_lines(text: str, loader: str) -> tuple[str, ...]:
 
 
 def copied_word(text: str) -> str:
-    """Return the first such word in a command line or a file of settings, without its value."""
+    """Return the first known-good argument in a command line or settings file, without value."""
     found = _ANYWHERE.search(_NOTE.sub("", text))
     return found[0] if found else ""
 
 
 def without_copied_words(entry: str) -> str:
-    """Return a file of `loader/entries` without such words in its options.
+    """Return a file of `loader/entries` without known-good arguments in its options.
 
-    One that starts a kept kernel needs them: somebody has made it for that.
+    An entry that starts a kept kernel is returned unchanged: it needs them, and somebody created
+    it on purpose.
     """
     return entry if _KEPT_KERNEL.search(entry) else _OPTIONS.sub(_cleaned, entry)
 
 
 def _cleaned(line: re.Match[str]) -> str:
-    """Return a line without them; nothing if no other word is left, as GRUB would stop there."""
+    """Remove the arguments from a line; drop a line left without a value, as GRUB stops there."""
     left = _COPIED.sub("", line[0])
     return left if left == line[0] or left.split()[1:] else ""

@@ -18,15 +18,16 @@ SAVED: Final = "saved_entry"
 ONCE: Final = "next_entry"
 REPEATED: Final = "prev_entry"
 FAILED: Final = "initrdfail"
-"""Ubuntu deletes both as soon as a boot has come up, as this one has."""
+"""Ubuntu deletes this and `prev_entry` as soon as a boot has come up, as the current one has."""
 FALLBACK: Final = "fallback"
 """The entries that GRUB starts if the one that it has chosen cannot be loaded."""
 
 
 def with_default(values: Mapping[str, str], default: EntryId) -> dict[str, str]:
-    """Return the values with this default; the one that was saved before ours is kept beside it.
+    """Return the values with this default. Setting ours stores the host's in `ADMIN_SAVED`.
 
-    `prev_saved_entry` would replace it at the next boot, and is removed, as by grub-set-default.
+    `prev_saved_entry` would replace the default at the next boot, so it is removed, as
+    grub-set-default does.
     """
     saved = values.get(PREVIOUS) or values.get(SAVED, "")
     kept = {ADMIN_SAVED: saved} if default == KNOWN_GOOD and saved != KNOWN_GOOD else {}
@@ -43,7 +44,8 @@ def with_once(values: Mapping[str, str], once: EntryId) -> dict[str, str]:
 def with_fallback(values: Mapping[str, str]) -> dict[str, str]:
     """Return the values with our entry as the first one that GRUB falls back to.
 
-    By its id: its number changes with each kernel. Fedora's GRUB knows ids there, others do not.
+    The entry is named by id, because its index changes with each kernel. Fedora's GRUB accepts ids
+    there, others do not.
     """
     others = without_fallback(values)
     own = others.get(FALLBACK)
@@ -60,14 +62,15 @@ def without_fallback(values: Mapping[str, str]) -> dict[str, str]:
 
 
 def without_any_once(values: Mapping[str, str]) -> dict[str, str]:
-    """Return the values without a one-shot, also one that GRUB would repeat."""
+    """Return the values without any one-shot, including one that GRUB would repeat."""
     return {name: value for name, value in values.items() if name not in {ONCE, REPEATED}}
 
 
 def without_ours(values: Mapping[str, str]) -> dict[str, str]:
     """Return the values without our entry, with the default that was saved before ours.
 
-    Another one-shot may be the operator's, and stays. `forget_once` deletes ours.
+    A one-shot for another entry is kept, because it may be the operator's. `forget_once` deletes
+    ours.
     """
     restored = without_fallback(values)
     restored.pop(ADMIN_SAVED, None)

@@ -1,7 +1,7 @@
-"""Makes systemd-boot's menu: its entries, and the one that loader.conf and EFI variables choose.
+"""Builds systemd-boot's menu, and finds the entry that loader.conf and EFI variables select.
 
 It follows src/boot/boot.c of https://github.com/systemd/systemd. A unified kernel image (type 2)
-that is not understood is still in the menu: where it may be the answer, the answer is in doubt.
+that is not understood stays in the menu: if a setting may select it, the result is unknown.
 """
 
 import json
@@ -31,39 +31,43 @@ from trialboot.core.regex import regex
 LOADER_VENDOR: Final = "4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"
 """The vendor GUID of the EFI variables (https://systemd.io/BOOT_LOADER_INTERFACE/)."""
 VARIABLE_LIMIT: Final = 8192
-"""Largest size of an EFI variable in bytes."""
+"""The maximum size of an EFI variable, in bytes."""
 OURS: Final = f"{KNOWN_GOOD}.conf"
-"""The file of the known-good entry; for the loader that is its id."""
+"""The file name of the known-good entry, which systemd-boot also uses as its id."""
 ENTRY_DEFAULT: Final = 1 << 2
 ENTRY_ONE_SHOT: Final = 1 << 3
 ENTRY_PREFERRED: Final = 1 << 19
-"""Bits of LoaderFeatures: the loader supports LoaderEntryDefault, LoaderEntryOneShot, and (since
-260) LoaderEntryPreferred, which comes before the default."""
+"""Bits of LoaderFeatures, each for the support of one variable.
+
+LoaderEntryPreferred exists since version 260, and takes precedence over the default.
+"""
 
 _SAVED: Final = "@saved"
 _TIMEOUT: Final = regex(r"menu-(?:force|hidden|disabled)|[0-9]{1,10}", re.ASCII)
-_FOR_EVER: Final = frozenset({"menu-force", "4294967295"})
-"""The timeout with which the menu waits for a key; bootctl writes the number."""
+_WAIT_FOREVER: Final = frozenset({"menu-force", "4294967295"})
+"""The timeouts that make the menu wait for a key; bootctl writes the number."""
 _AUTOMATIC: Final = "auto-"
-"""Ids of entries that systemd-boot finds by itself: Windows, a shell, the firmware's settings."""
+"""The id prefix of entries that systemd-boot detects: Windows, a shell, firmware settings."""
 _VERSION: Final = regex(r"systemd-boot (\d{1,4})", re.ASCII)
 _COUNTED_UNTIL, _PLAIN_SINCE = 256, 259
-"""Versions whose ids have the counters of tries, and have none; 257 and 258 got it by a patch
-(https://github.com/systemd/systemd/pull/38897)."""
+"""The last version whose ids contain boot counters, and the first whose ids never do.
+
+257 and 258 got the change as a patch (https://github.com/systemd/systemd/pull/38897).
+"""
 _REBOOTS_SINCE: Final = 258
-"""Version from which loader.conf can have `reboot-on-error`."""
+"""The first version that supports `reboot-on-error` in loader.conf."""
 _YES: Final = frozenset({"yes", "y", "true", "t", "on", "1"})
-_OTHERS: Final = frozenset({"no", "n", "false", "f", "off", "0", "auto"})
+_NOT_YES: Final = frozenset({"no", "n", "false", "f", "off", "0", "auto"})
 _PATTERNS_SINCE: Final = 250
-"""Version whose variables may hold patterns; before it they hold an id."""
-_ATTRIBUTES: Final = 4
-_FEATURES: Final = 12
-"""Bytes: attributes and a 64-bit number."""
+"""The first version that accepts patterns in its variables; older ones need an id."""
+_ATTRIBUTES_SIZE: Final = 4
+_FEATURES_SIZE: Final = 12
+"""The size of LoaderFeatures, in bytes: the attributes and a 64-bit number."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Before:
-    """The host's own settings before ours, which `remove` restores. Empty: not set."""
+    """The host's original settings, which `remove` restores. Each is empty if it was not set."""
 
     default: str = ""
     """LoaderEntryDefault."""
@@ -91,21 +95,21 @@ class Choices:
     booted: str = ""
     """LoaderEntrySelected: the entry of this boot."""
     preferred: str = ""
-    """LoaderEntryPreferred, if this loader follows it: before the default, but no bad entry."""
+    """LoaderEntryPreferred, if supported: it overrides the default, but skips bad entries."""
     file_preferred: str = ""
     """`preferred` of loader.conf."""
     is_counted: bool | None = None
-    """Whether the loader's ids have the counters of tries; None if that is not known."""
+    """Whether the loader's ids contain boot counters; None if that is not known."""
     before: Before = NOTHING_BEFORE
     """Replaces `default`, `last` and `preferred` while those are ours."""
     waits: str = ""
     """Why the loader waits at its menu instead of booting by itself; empty if it does not."""
     architecture: str = X86_64.efi
-    """As entries name it. The loader shows none of another one."""
+    """The EFI architecture name. The loader hides entries for other architectures."""
 
 
 _EITHER: Final = Choices()
-"""For a loader whose ids may have counters or not."""
+"""Settings for a loader whose ids may or may not contain boot counters."""
 
 
 def parse_variable(raw: bytes) -> str | Unknown:
@@ -114,26 +118,26 @@ def parse_variable(raw: bytes) -> str | Unknown:
     Four bytes of attributes, then UTF-16LE up to the first NUL
     (Documentation/filesystems/efivarfs.rst).
     """
-    if len(raw) < _ATTRIBUTES or len(raw) > VARIABLE_LIMIT:
+    if len(raw) < _ATTRIBUTES_SIZE or len(raw) > VARIABLE_LIMIT:
         return Unknown("it has no size that such a variable has")
     try:
-        return raw[_ATTRIBUTES:].decode("utf-16-le").partition("\0")[0]
+        return raw[_ATTRIBUTES_SIZE:].decode("utf-16-le").partition("\0")[0]
     except UnicodeDecodeError:
         return Unknown("it is no UTF-16")
 
 
 def format_text(value: str) -> bytes:
-    """Return the value of such a variable, without attributes. Raises `UnicodeEncodeError`."""
+    """Encode a string variable, without attributes. Raises `UnicodeEncodeError`."""
     return value.encode("utf-16-le") + b"\0\0"
 
 
 def parse_names(raw: bytes) -> tuple[str, ...]:
-    """Parse LoaderEntries: the ids of all entries, each with a NUL at its end."""
-    return tuple(filter(None, raw[_ATTRIBUTES:].decode("utf-16-le", "replace").split("\0")))
+    """Parse LoaderEntries: the ids of all entries, each terminated by a NUL."""
+    return tuple(filter(None, raw[_ATTRIBUTES_SIZE:].decode("utf-16-le", "replace").split("\0")))
 
 
 def has_counted_ids(info: str, names: Sequence[str]) -> bool | None:
-    """Return whether a loader's ids have the counters of tries; None if that is not known.
+    """Return whether a loader's ids contain boot counters; None if that is not known.
 
     `info` is LoaderInfo, `names` are the ids of LoaderEntries.
     """
@@ -147,9 +151,9 @@ def has_counted_ids(info: str, names: Sequence[str]) -> bool | None:
 
 def parse_features(raw: bytes) -> int | Unknown:
     """Parse LoaderFeatures: a 64-bit number after the attributes."""
-    if len(raw) != _FEATURES:
+    if len(raw) != _FEATURES_SIZE:
         return Unknown("LoaderFeatures is not eight bytes long")
-    return int.from_bytes(raw[_ATTRIBUTES:], "little")
+    return int.from_bytes(raw[_ATTRIBUTES_SIZE:], "little")
 
 
 def parse_before(text: str) -> Before | Unknown:
@@ -168,10 +172,10 @@ def format_before(before: Before) -> str:
 
 
 def known_good_file(release: str, files: Sequence[tuple[str, str]], options: str) -> str:
-    """Return the file of our entry. It sorts first: it boots if the firmware loses its variables.
+    """Return the text of our entry. It sorts first, so it boots if the variables are lost.
 
-    `files` are the keys and paths of what it loads; paths begin at the boot partition. Raises
-    `ValueError` if a line would be parsed differently than it was written.
+    `files` are the keys and paths of the files that it loads; paths are relative to the boot
+    partition. Raises `ValueError` if a line would be parsed differently than it was written.
     """
     lines = [
         ("title", f"trialboot: known-good {release} (kept)"),
@@ -188,7 +192,7 @@ def known_good_file(release: str, files: Sequence[tuple[str, str]], options: str
 
 
 def parse_default(text: str, setting: str = "default") -> str:
-    """Return the `default` of a loader.conf; the last one counts, an unknown `@name` does not."""
+    """Return the last value of a setting in loader.conf, ignoring an unknown `@name`."""
     values = [value for key, value in keys_of(text) if key == setting]
     known = [v for v in values if not v.startswith("@") or v.lower() == _SAVED]
     return known[-1] if known else ""
@@ -197,7 +201,7 @@ def parse_default(text: str, setting: str = "default") -> str:
 def why_it_waits(settings: str, variable: str) -> str:
     """Return why the loader waits at its menu for a key; empty if it boots by itself.
 
-    `settings` is loader.conf, `variable` is LoaderConfigTimeout, which comes before it.
+    `settings` is loader.conf, `variable` is LoaderConfigTimeout, which takes precedence.
     """
     written = [value for key, value in keys_of(settings) if key == "timeout"]
     timeouts = [("loader.conf", value) for value in written if _TIMEOUT.fullmatch(value)]
@@ -205,30 +209,32 @@ def why_it_waits(settings: str, variable: str) -> str:
         timeouts.append(("LoaderConfigTimeout", variable))
     where, timeout = timeouts[-1] if timeouts else ("", "")
     return (
-        f"{where} says timeout {timeout}: the menu waits for a key" if timeout in _FOR_EVER else ""
+        f"{where} says timeout {timeout}: the menu waits for a key"
+        if timeout in _WAIT_FOREVER
+        else ""
     )
 
 
 def can_reboot_on_error(info: str) -> bool:
-    """Return whether a loader knows the setting `reboot-on-error`. `info` is LoaderInfo."""
+    """Return whether a loader supports the setting `reboot-on-error`. `info` is LoaderInfo."""
     version = _VERSION.match(info)
     return version is not None and int(version[1]) >= _REBOOTS_SINCE
 
 
 def reboots_on_error(settings: str) -> bool:
-    """Return whether loader.conf wants a reboot after each entry that cannot be loaded.
+    """Return whether loader.conf requests a reboot after each entry that cannot be loaded.
 
-    Without a word there it depends on the tries that the entry has left.
+    Without that setting, the reboot depends on the tries that the entry has left.
     """
     written = [value.lower() for key, value in keys_of(settings) if key == "reboot-on-error"]
-    known = [value for value in written if value in _YES | _OTHERS]
+    known = [value for value in written if value in _YES | _NOT_YES]
     return bool(known) and known[-1] in _YES
 
 
 def image_of(file: EntryFile) -> str:
     """Return the file that an entry starts, as a path of the host; empty if that is not known.
 
-    systemd-boot hides entries without their image: the caller leaves out such files.
+    systemd-boot hides an entry whose image is missing, so the caller omits such entries.
     """
     entry = parse_entry(file)
     if not isinstance(entry, BootEntry) or entry.kind == "uki-url":
@@ -239,8 +245,8 @@ def image_of(file: EntryFile) -> str:
 def menu_of(files: Sequence[EntryFile], images: Sequence[ImageFile], choices: Choices) -> Menu:
     """Return the menu of the files in `loader/entries` and `EFI/Linux`.
 
-    The place of a file that could not be read is not known. It comes first: a setting that may
-    choose it is then in doubt, and a setting that names another entry is not.
+    The position of an unreadable file is unknown, so it is listed first. A setting that may select
+    it is then in doubt, but a setting that names another entry is not.
     """
     parsed = [
         *((file.name, parse_entry(file)) for file in files if _is_shown(file.name, ".conf")),
@@ -256,16 +262,16 @@ def menu_of(files: Sequence[EntryFile], images: Sequence[ImageFile], choices: Ch
         *(entry for entry in unread if is_bad(entry.name)),
         *_automatic(choices),
     ]
-    single = _with_doubts(_without_twins(entries))
+    single = _with_doubts(_without_duplicates(entries))
     numbered = [replace(e, place=(n,)) for n, e in enumerate(single)]
     return _with_choices(numbered, choices)
 
 
-def _without_twins(entries: Sequence[MenuEntry]) -> list[MenuEntry]:
-    """Leave out each entry that loads the same as one before it with the same id.
+def _without_duplicates(entries: Sequence[MenuEntry]) -> list[MenuEntry]:
+    """Drop each entry that has the same id and loads the same as an earlier one.
 
-    systemd 252's kernel-install writes a file with a new counter beside the blessed one whenever
-    the initrd is made anew. Whichever boots, it is the same boot set.
+    systemd 252's kernel-install writes a file with a new counter next to the blessed one whenever
+    the initrd is rebuilt. Both boot the same boot set.
     """
     first: dict[tuple[object, ...], MenuEntry] = {}
     for entry in entries:
@@ -275,7 +281,7 @@ def _without_twins(entries: Sequence[MenuEntry]) -> list[MenuEntry]:
 
 
 def _with_doubts(entries: Sequence[MenuEntry]) -> list[MenuEntry]:
-    """Add a doubt to entries that differ in their counters alone: blessing one may hit another."""
+    """Put entries in doubt that differ only in their counters: blessing one may affect another."""
     times = Counter(entry.id for entry in entries)
     doubt = "two boot entries have this name but for the counter of tries: remove one"
     return [replace(e, doubt=e.doubt or doubt) if times[e.id] > 1 else e for e in entries]
@@ -309,7 +315,7 @@ def _unread(name: str, doubt: str) -> MenuEntry:
 
 
 def _id_of(name: str) -> EntryId:
-    """Return an entry's id: its file name without the counters of tries."""
+    """Return an entry's id: its file name without boot counters."""
     lower = without_tries(name.lower())
     return KNOWN_GOOD if lower == OURS else EntryId(lower)
 
@@ -341,12 +347,12 @@ def _menu_entry(entry: BootEntry) -> MenuEntry:
 
 
 def _on_host(entry: BootEntry, path: str) -> str:
-    """Return the host's path of a file that an entry names, with slashes or as UEFI writes it."""
+    """Return the host's path of a file that an entry names with slashes or backslashes."""
     return "/".join((entry.folder, path.replace("\\", "/").lstrip("/")))
 
 
 def _with_choices(entries: Sequence[MenuEntry], choices: Choices) -> Menu:
-    """Return the menu; settings count in the loader's order (`config_select_default_entry`)."""
+    """Return the menu, with the settings applied as in `config_select_default_entry`."""
     booted = [entry.id for entry in entries if entry.id == _id_of(choices.booted)]
     return Menu(
         entries=tuple(entries),
@@ -362,7 +368,7 @@ def _with_choices(entries: Sequence[MenuEntry], choices: Choices) -> Menu:
 
 
 def _by_settings(entries: Sequence[MenuEntry], choices: Choices) -> str:
-    """Return the entry that the settings lead to. A preferred one is not taken if it is bad."""
+    """Return the entry that the settings select. A preferred entry is skipped if it is bad."""
     good = [entry for entry in entries if not is_bad(entry.name)]
     settings = (
         *((good, value) for value in (choices.preferred, choices.file_preferred)),
@@ -376,7 +382,7 @@ def _by_settings(entries: Sequence[MenuEntry], choices: Choices) -> str:
 
 
 def _host_default(entries: Sequence[MenuEntry], choices: Choices) -> str:
-    """Return what the host itself would boot; empty if neither entry nor default is ours."""
+    """Return the host's own default; empty if neither an entry nor the default is ours."""
     others = [entry for entry in entries if entry.id != KNOWN_GOOD]
     is_ours = choices.default.lower() == OURS
     if len(others) == len(entries) and not is_ours:
@@ -391,10 +397,10 @@ def _host_default(entries: Sequence[MenuEntry], choices: Choices) -> str:
 
 
 def pattern_of(entries: Sequence[MenuEntry], entry: MenuEntry, info: str = "") -> str:
-    """Return a pattern for an entry that fits whether or not the loader's ids have counters.
+    """Return a pattern that matches an entry whether or not the loader's ids have counters.
 
-    If it would also fit another entry, or if the loader (LoaderInfo) follows no patterns, the
-    result is the file name.
+    Return the file name instead if the pattern would also match another entry, or if the loader
+    (`info` is LoaderInfo) does not support patterns.
     """
     plain, version = without_tries(entry.name), _VERSION.match(info)
     if plain == entry.name or (version and int(version[1]) < _PATTERNS_SINCE):
@@ -406,7 +412,7 @@ def pattern_of(entries: Sequence[MenuEntry], entry: MenuEntry, info: str = "") -
 
 
 def _find(entries: Sequence[MenuEntry], pattern: str, choices: Choices) -> str:
-    """Return the first entry whose id for the loader fits a pattern; empty if none does."""
+    """Return the first entry whose systemd-boot id matches a pattern; empty if none does."""
     wanted = parse_pattern(pattern.lower()) if pattern else None
     if wanted is None:
         return ""

@@ -1,6 +1,6 @@
-"""Parses unified kernel images: PE files with kernel, initrd and command line in own sections.
+"""Parses unified kernel images: PE files with sections for kernel, initrd and command line.
 
-systemd-boot shows no other files of its folder, and no image without a name in `.osrel`.
+systemd-boot hides other files in its folder, and images without a name in `.osrel`.
 
 UAPI.5, https://uapi-group.org/specifications/specs/unified_kernel_image/. An image with a section
 that may change the boot and is not read here is Unknown.
@@ -18,12 +18,12 @@ from trialboot.core.formats.quotes import unquoted
 from trialboot.core.regex import regex
 
 TEXT_LIMIT: Final = 64 * 1024
-"""Largest size of a section with text in bytes."""
+"""The maximum size of a text section, in bytes."""
 
-_SECTIONS_AT_MOST: Final = 96
-"""The Windows loader's limit («COFF File Header»); ukify makes about fifteen."""
-_OURS: Final = frozenset({".linux", ".initrd", ".cmdline", ".osrel", ".uname"})
-_ODD: Final[Mapping[str, str]] = {
+_MAX_SECTIONS: Final = 96
+"""The Windows loader's limit («COFF File Header»); ukify creates about fifteen."""
+_SUPPORTED: Final = frozenset({".linux", ".initrd", ".cmdline", ".osrel", ".uname"})
+_UNSUPPORTED: Final[Mapping[str, str]] = {
     ".profile": "several profiles in one image are not read yet",
     ".ucode": "microcode in a section of its own is not read yet",
     ".dtb": "a device tree is not read",
@@ -37,7 +37,7 @@ _BLANKS: Final = " \t\v\f"
 
 
 class ImageSection(NamedTuple):
-    """The place of a part of the image in its file, in bytes."""
+    """The location of a part of the image in its file, in bytes."""
 
     offset: int
     size: int
@@ -59,7 +59,7 @@ class UnifiedImage:
 
     @property
     def files(self) -> dict[str, ImageSection]:
-        """What boots of it, by name: the kernel, then the initrd if there is one."""
+        """The sections that boot, by name: the kernel, then the initrd if there is one."""
         return {"linux": self.linux} | ({"initrd": self.initrd} if self.initrd else {})
 
 
@@ -69,11 +69,11 @@ class ImageFile:
 
     name: str
     folder: str
-    """Mount point of its file system."""
+    """The mount point of its file system."""
     image: UnifiedImage | Unknown
 
 
-_PARTS: Final = _OURS | _ODD.keys()
+_PARTS: Final = _SUPPORTED | _UNSUPPORTED.keys()
 
 
 def parse_sections(
@@ -81,13 +81,13 @@ def parse_sections(
 ) -> dict[str, ImageSection] | Unknown:
     """Return the sections of a PE file of `size` bytes that have one of these names.
 
-    `head` has its first bytes, up to `pe.HEAD`. A file that the firmware of this machine would
+    `head` holds its first bytes, up to `pe.HEAD`. A file that the firmware of this machine would
     not start has no sections.
     """
     headers = parse_headers(head)
     if headers is None or headers.machine != architecture.pe:
         return {}
-    is_whole = 0 < headers.count <= _SECTIONS_AT_MOST and len(headers.rows) == headers.count
+    is_whole = 0 < headers.count <= _MAX_SECTIONS and len(headers.rows) == headers.count
     return _found(headers.rows, size, names) if is_whole else {}
 
 
@@ -104,9 +104,9 @@ def parse_image(
     title = _first(names, "PRETTY_NAME", "IMAGE_ID", "NAME", "ID")
     if not title:
         return None
-    odd = next((why for name, why in _ODD.items() if name in sections), "")
-    if odd or ".linux" not in sections:
-        return Unknown(odd or "it holds no kernel")
+    unsupported = next((why for name, why in _UNSUPPORTED.items() if name in sections), "")
+    if unsupported or ".linux" not in sections:
+        return Unknown(unsupported or "it holds no kernel")
     line, release = _text(command_line), _text(uname)
     for part in (line, release):
         if isinstance(part, Unknown):

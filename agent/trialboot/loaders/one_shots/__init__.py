@@ -1,1 +1,1 @@
-"""Carries one-shots: a file for each carrier in the table of docs/operations/one-shots.md."""
+"""Carries one-shots: one module per carrier in the table of docs/operations/one-shots.md."""

@@ -6,7 +6,7 @@ the entry, whatever /boot is on. The copy clears `trial.env` before it boots the
 firmware fails to delete BootNext, a candidate is not booted twice.
 
 Where the ESP is on a RAID1, the entry starts the copy from one member. GRUB would write to that
-member only, so it clears nothing there, and all depends on the firmware.
+member only, so it clears nothing there, and everything depends on the firmware.
 """
 
 import os
@@ -48,20 +48,20 @@ from trialboot.loaders.raising import known, naming
 _SOURCE: Final = "trialboot_source"
 """The key that names the folder of the ESP that the copy of GRUB was made from."""
 _SPARE: Final = 1 << 20
-"""Bytes of the ESP that stay free for its owner's updates."""
-_LARGEST: Final = 64 << 20
-"""Bytes of a file of GRUB: no real one has a tenth of it."""
+"""The space to leave free on the ESP for the host's own updates, in bytes."""
+_MAX_FILE_SIZE: Final = 64 << 20
+"""The maximum size of a GRUB file, in bytes; real ones are less than a tenth of this."""
 
 
 class BootNext(TrialBlock):
-    """BootNext, our entry outside BootOrder, and GRUB's copy on the ESP that `folder` mounts."""
+    """BootNext, our entry outside BootOrder, and GRUB's copy on the ESP mounted at `folder`."""
 
     kind: ClassVar[str] = BOOT_NEXT
     below: ClassVar[str] = TRIAL_FOLDER
 
     @property
     def description(self) -> str:
-        """What it is, in an operator's words."""
+        """A description for the operator."""
         copy = f"UEFI's BootNext and a second copy of GRUB on {self.folder}"
         members = members_of_esp(self.host, self.folder)
         if isinstance(members, Unknown):
@@ -75,7 +75,7 @@ class BootNext(TrialBlock):
         return is_on_array(self.host, self.folder)
 
     def words(self) -> Mapping[str, str]:
-        """Return the folder, for us alone: GRUB knows its own. It does not write to a member."""
+        """Return the folder, which only we need, and a flag that GRUB must not write to a RAID."""
         words = super().words()
         return {**words, "CARRIER_READ_ONLY": "yes"} if self.is_on_array else words
 
@@ -89,7 +89,7 @@ class BootNext(TrialBlock):
             return (f"UEFI's BootNext: {error.strerror}",)
 
     def set(self, entry: EntryId) -> None:
-        """Boot this entry the next time only. BootNext is written last, after all it needs."""
+        """Boot this entry the next time only. BootNext is written last, after its files."""
         self.check_usable()
         with naming("BootNext"):
             image, partition = self._find_grub()
@@ -128,9 +128,9 @@ class BootNext(TrialBlock):
     def read_followed(self) -> dict[str, str] | Unknown:
         """Return the variables of the block if the firmware starts a copy of GRUB that is current.
 
-        An upgrade of GRUB replaces its modules: then it must be copied again before it may be
-        started. Where the ESP is on a RAID, the disk of our entry may have left: then the entry
-        must name another one.
+        A GRUB upgrade replaces its modules, so GRUB must be copied again before the copy may be
+        started. If the ESP is on a RAID, the disk of our entry may have left the array, and the
+        entry must then name another disk.
         """
         ours = self._our_next()
         if ours is None or (
@@ -143,7 +143,7 @@ class BootNext(TrialBlock):
         return {}
 
     def why_hidden(self) -> str:
-        """Return why it is not certain what is booted once, or that nothing boots it any more."""
+        """Return why the one-shot is uncertain, or that it will no longer be booted."""
         return NOT_STARTED if self._is_not_started() else super().why_hidden()
 
     def may_be_set(self) -> bool:
@@ -154,9 +154,10 @@ class BootNext(TrialBlock):
             return True
 
     def why_perhaps_lost(self) -> str:
-        """Return why a one-shot that is gone was perhaps never followed; empty if it was.
+        """Return why a vanished one-shot may never have been booted; empty if it was.
 
-        On a RAID GRUB leaves the block as it is, so only our entry tells. Raises `OSError`.
+        On a RAID GRUB leaves the block as it is, so our entry is the only evidence. Raises
+        `OSError`.
         """
         if not self.is_on_array:
             return NOT_STARTED if self._is_not_started() else ""
@@ -166,7 +167,7 @@ class BootNext(TrialBlock):
     def _is_not_started(self) -> bool:
         """Return whether BootNext is gone, and GRUB's copy has not cleared the one-shot.
 
-        On a RAID it never does.
+        Always False on a RAID, where GRUB never clears it.
         """
         if self.is_on_array:
             return False
@@ -174,7 +175,7 @@ class BootNext(TrialBlock):
             values = self.read()
             return isinstance(values, dict) and bool(values.get(ONCE)) and not self._our_next()
         except OSError:
-            return False  # `read_once` says so
+            return False  # `read_once` reports the error
 
     def _our_next(self) -> LoadOption | None:
         """Return our entry if BootNext names it."""
@@ -234,16 +235,16 @@ class BootNext(TrialBlock):
         return [n for n, option in efivariables.options(self.host).items() if is_ours(option)]
 
     def why_taken(self) -> str:
-        """Return what somebody else has set BootNext for, as a firmware update does; or empty.
+        """Return a reason if another program, such as a firmware updater, has set BootNext.
 
-        The next boot uses it up. Until then no other carrier would help. Raises `OSError`.
+        The next boot consumes it. Until then no other carrier would help. Raises `OSError`.
         """
         other = self._other_next()
         taken = f"BootNext is taken: the firmware starts {other} next"
         return f"{taken}; «efibootmgr -N» takes that back" if other else ""
 
     def _other_next(self) -> str:
-        """Return what BootNext starts if somebody else has set it; else an empty string."""
+        """Return what BootNext starts if somebody else has set it; otherwise empty."""
         number = read_number(self.host, "BootNext")
         if number is None or self._our_next():
             return ""
@@ -300,4 +301,8 @@ class BootNext(TrialBlock):
 def _are_same_files(first: Path, second: Path) -> bool:
     """Return whether two files have the same content. Raises `OSError`."""
     sizes = {path.stat().st_size for path in (first, second)}
-    return len(sizes) == 1 and max(sizes) < _LARGEST and first.read_bytes() == second.read_bytes()
+    return (
+        len(sizes) == 1
+        and max(sizes) < _MAX_FILE_SIZE
+        and first.read_bytes() == second.read_bytes()
+    )

@@ -1,6 +1,6 @@
-"""Finds the carrier for the one-shots of this host, and what the menu's carrier has.
+"""Finds the carrier for the one-shots of this host, and reads the one-shot of the menu's carrier.
 
-A one-shot chooses the next boot only, which clears it.
+A one-shot applies to the next boot only, and that boot clears it.
 """
 
 from typing import Final, TypeAlias
@@ -30,7 +30,7 @@ _IN_FOLDER: Final = {kind.kind: kind for kind in (BootNext, OwnBlock, Kexec)}
 
 
 def carrier_for(host: Host) -> OneShot | Unknown:
-    """Return the first carrier that works; Unknown says why neither GRUB's block nor another does.
+    """Return the first carrier that works, or Unknown with the reasons why none does.
 
     Without a carrier, GRUB refuses each one-shot that it cannot clear (09_trialboot).
     """
@@ -87,7 +87,7 @@ def read_once(host: Host, carrier: Carrier) -> tuple[str | Unknown, str]:
 
 
 def why_perhaps_lost(host: Host, menu: Menu, entry: EntryId) -> str:
-    """Return why the one-shot for an entry was perhaps never followed; empty if it was."""
+    """Return why the one-shot for an entry may never have been booted; empty if it was."""
     try:
         if menu.loader == SYSTEMD_BOOT:
             return efi_variable.why_perhaps_lost(host, entry)
@@ -109,10 +109,10 @@ def _others(host: Host) -> tuple[TrialBlock, ...]:
     by_firmware = [BootNext(host, folder) for folder in _ESP]
     # An ESP, or a partition made for this.
     places = dict.fromkeys(mount.place for mount in known_mounts(host))
-    beside = [place for place in places if place == "/efi" or place.startswith("/boot/")]
+    folders = [place for place in places if place == "/efi" or place.startswith("/boot/")]
     return (
         *(carrier for carrier in by_firmware if not carrier.is_on_array),
-        *(OwnBlock(host, folder) for folder in beside),
+        *(OwnBlock(host, folder) for folder in folders),
         *raid_members(host),
         *(carrier for carrier in by_firmware if carrier.is_on_array),
         Kexec(host),

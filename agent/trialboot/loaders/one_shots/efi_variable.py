@@ -1,7 +1,8 @@
 """Carries systemd-boot's one-shot: an EFI variable, which the loader deletes when it starts.
 
-The variable is also gone if the firmware forgets it, writes over it, or gets an older copy of its
-memory back. So a trace is left beside it that only the firmware can lose.
+The variable also disappears if the firmware loses it, overwrites it, or restores an older copy of
+its memory. A second variable, the trace, is therefore written with it: only the firmware can lose
+that one.
 """
 
 from typing import Final
@@ -15,7 +16,7 @@ from trialboot.loaders.raising import naming
 
 ONE_SHOT: Final = "LoaderEntryOneShot"
 _VENDOR: Final = "9d6a2f0c-53e1-4b7e-8c1f-7c02b1f6a3d4"
-"""Ours alone: a boot loader reads none of these variables."""
+"""Our own vendor GUID: no boot loader reads its variables."""
 _TRACE: Final = "TrialbootOnce"
 _REFUSED: Final = "{}: the firmware refused"
 
@@ -23,7 +24,7 @@ _REFUSED: Final = "{}: the firmware refused"
 def set_once(host: Host, pattern: str, entry: EntryId) -> None:
     """Boot the entry that a pattern names the next time only. Raises `LoaderError`.
 
-    The trace is written last: while it is there, the firmware has kept the one-shot, too.
+    The trace is written last: while it exists, the firmware has kept the one-shot, too.
     """
     set_variable(host, ONE_SHOT, pattern)
     with naming(_REFUSED.format(_TRACE)):
@@ -38,7 +39,7 @@ def forget_once(host: Host) -> None:
 
 
 def why_perhaps_lost(host: Host, entry: EntryId) -> str:
-    """Return why the one-shot for an entry was perhaps never followed. Raises `OSError`."""
+    """Return why the one-shot for an entry may never have been booted. Raises `OSError`."""
     trace = efivariables.read(host, _TRACE, _VENDOR)
     lost = "the firmware has lost the variable that was to boot it once"
     return "" if trace == entry.encode() else lost

@@ -1,4 +1,4 @@
-"""Carries one-shots in GRUB's own environment block, which also has its default."""
+"""Carries one-shots in GRUB's own environment block, which also holds its default."""
 
 from collections.abc import Mapping
 from pathlib import Path
@@ -35,18 +35,18 @@ from trialboot.loaders.one_shots.second_block import against_second_block, forge
 from trialboot.loaders.raising import known, naming
 
 BEFORE: Final = f"{BOOT_SETS}/grubenv-before.json"
-"""What the block was before our default took the place of the host's."""
+"""A copy of the block from before our default replaced the host's."""
 
 
 @dataclass(frozen=True, slots=True)
 class EnvironmentBlock:
-    """The environment block in /boot/grub. Writes are whole, durable, and read back."""
+    """The environment block in /boot/grub. Writes are atomic, durable, and read back."""
 
     host: Host
 
     @property
     def description(self) -> str:
-        """What it is, in an operator's words."""
+        """A description for the operator."""
         return ENVIRONMENT_BLOCK
 
     def against(self) -> tuple[str, ...]:
@@ -73,7 +73,7 @@ class EnvironmentBlock:
         forget_second_once(self.host, GRUB_CFG, values)
 
     def words(self) -> Mapping[str, str]:
-        """Return nothing: 00_header finds this one-shot by itself."""
+        """Return no variables: 00_header finds this one-shot by itself."""
         return {}
 
     def values(self) -> dict[str, str]:
@@ -82,11 +82,11 @@ class EnvironmentBlock:
             return known(read_block(self.host, GRUB_ENVIRONMENT))
 
     def write(self, values: Mapping[str, str]) -> None:
-        """Give the block these variables and no others."""
+        """Set the block to exactly these variables."""
         write_block(self.host, GRUB_ENVIRONMENT, values)
 
     def give_back(self) -> None:
-        """Give the host its own block back. Raises `LoaderError` if we do not know its layout."""
+        """Restore the host's own block. Raises `LoaderError` if we do not know its layout."""
         self.values()
         give_back(self.host, GRUB_ENVIRONMENT)
 
@@ -103,9 +103,9 @@ def against_block(host: Host, path: str | Unknown) -> tuple[str, ...]:
 
 
 def write_block(host: Host, shown: str, values: Mapping[str, str]) -> None:
-    """Give a block these variables and no others. Raises `LoaderError`.
+    """Set a block to exactly these variables. Raises `LoaderError`.
 
-    Before our default takes the place of the host's, the host's own block is kept.
+    Before our default replaces the host's, a copy of the host's block is saved.
     """
     path = host.path(shown)
     with naming(shown):
@@ -124,12 +124,12 @@ def write_block(host: Host, shown: str, values: Mapping[str, str]) -> None:
 
 
 def give_back(host: Host, shown: str) -> None:
-    """Give the host its own block back, with what it has changed since. Raises `LoaderError`."""
+    """Restore the host's own block, keeping its later changes. Raises `LoaderError`."""
     path = host.path(shown)
     with naming(shown):
         present = _read(path)
         if present is not None:
-            block = given_back(present, _kept(host), _boot(host))
+            block = given_back(present, _read_before(host), _boot(host))
             if block is None:
                 path.unlink()
                 sync_folder(path.parent)
@@ -154,8 +154,8 @@ def _replace(path: Path, present: bytes | None, block: bytes) -> None:
     checkpoint_journal(path.parent)
 
 
-def _kept(host: Host) -> BlockBefore | None:
-    """Return the host's block from before ours; None if it is not known any more."""
+def _read_before(host: Host) -> BlockBefore | None:
+    """Return the host's block from before ours; None if the copy is missing or invalid."""
     text = read_text(host.path(BEFORE), BEFORE, limit=8 * BLOCK_LIMIT)
     before = text if isinstance(text, Unknown) else parse_block_before(text)
     return None if isinstance(before, Unknown) else before

@@ -4,7 +4,7 @@ For hosts on which neither GRUB nor the firmware can clear a one-shot. The loade
 the known-good, so each reset of a candidate leads back to it. kexec does not reset devices, and
 some drivers fail then: the operator must allow it (`boot.by_kexec`).
 
-`workers/stage_kexec.py` uses the one-shot when the machine shuts down.
+`workers/stage_kexec.py` consumes the one-shot when the machine shuts down.
 """
 
 import re
@@ -25,42 +25,42 @@ from trialboot.loaders.boot_files import GRUB_FOLDER
 from trialboot.loaders.one_shots.trial_block import ONCE, TrialBlock
 
 KNOWN_BY: Final = "trialboot_token"
-"""The token of the kernel that kexec has started; it is set when the one-shot is used."""
+"""The token of the kernel that kexec has started; it is set when the one-shot is consumed."""
 
 _STAGED: Final = "/sys/kernel/kexec_loaded"
 _DISABLED: Final = "/proc/sys/kernel/kexec_load_disabled"
 _TOOLS: Final = "/etc/default/kexec"
-_TOOLS_MORE: Final = "/etc/default/kexec.d"
+_TOOLS_DROP_INS: Final = "/etc/default/kexec.d"
 _TOOLS_PROGRAM: Final = "/sbin/kexec"
 _TOOLS_LOAD: Final = regex(r"^[ \t]*(?:export[ \t]+)?LOAD_KEXEC=[\"']?([^\s\"';#]*)", re.MULTILINE)
 _SNIPPET: Final = regex(r"[A-Za-z0-9_-]+")
-"""The names that run-parts(8) takes."""
+"""The names that run-parts(8) accepts."""
 _STARTED_BY: Final = "/proc/sys/kernel/bootloader_type"
 
 
 def against_tools(host: Host) -> str:
-    """Return that kexec-tools stage a kernel of their own at each reboot; empty if they do not.
+    """Return a reason if kexec-tools load their own kernel at each reboot; otherwise empty.
 
-    Their script reads all these files as shell, and asks for the word `true`. Without its program
-    it does nothing: the package was removed, and its settings stay until it is purged.
+    Their script sources all these files, and tests for the value `true`. It does nothing without
+    the program: the settings of a removed package stay until it is purged.
     """
     if not host.exists(_TOOLS_PROGRAM):
         return ""
-    names = sorted(path.name for path in host.path(_TOOLS_MORE).glob("*"))
-    snippets = (f"{_TOOLS_MORE}/{name}" for name in names if _SNIPPET.fullmatch(name))
-    is_on_in = ""
+    names = sorted(path.name for path in host.path(_TOOLS_DROP_INS).glob("*"))
+    snippets = (f"{_TOOLS_DROP_INS}/{name}" for name in names if _SNIPPET.fullmatch(name))
+    enabled_in = ""
     for path in (_TOOLS, *snippets):
         with suppress(HostError):  # it is not there
             if values := _TOOLS_LOAD.findall(host.read_text(path)):
-                is_on_in = path if values[-1] == "true" else ""
-    return f"LOAD_KEXEC is on in {is_on_in}" if is_on_in else ""
+                enabled_in = path if values[-1] == "true" else ""
+    return f"LOAD_KEXEC is on in {enabled_in}" if enabled_in else ""
 
 
 @dataclass(frozen=True, slots=True)
 class Kexec(TrialBlock):
-    """The block that names the candidate for the shutdown, beside GRUB's menu.
+    """The block that names the candidate for the shutdown, next to GRUB's menu.
 
-    Whatever may read the menu may read the block.
+    Any process that may read the menu may read the block.
     """
 
     folder: str = GRUB_FOLDER
@@ -69,7 +69,7 @@ class Kexec(TrialBlock):
 
     @property
     def description(self) -> str:
-        """What it is, in an operator's words."""
+        """A description for the operator."""
         return "kexec at the next reboot in order, which resets no device"
 
     def against(self) -> tuple[str, ...]:
@@ -83,7 +83,7 @@ class Kexec(TrialBlock):
         return (why,) if why else ()
 
     def consume(self, token: str) -> None:
-        """Delete the one-shot, for a reboot that starts it; the new kernel is known by `token`.
+        """Clear the one-shot for the reboot that starts it; `token` identifies the new kernel.
 
         The next one-shot deletes the token.
         """
@@ -92,7 +92,7 @@ class Kexec(TrialBlock):
             raise LoaderError(f"{self.place} still has what was taken")
 
     def why_hidden(self) -> str:
-        """Return nothing: the block is where the menu is."""
+        """Return an empty reason: the block is where the menu is."""
         return ""
 
     def has_started(self, kernel: Kernel) -> bool | Unknown:

@@ -25,7 +25,7 @@ class OwnBlock(TrialBlock):
 
     @property
     def description(self) -> str:
-        """What it is, in an operator's words."""
+        """A description for the operator."""
         return f"an environment block of trialboot's on {self.folder}"
 
     def against(self) -> tuple[str, ...]:

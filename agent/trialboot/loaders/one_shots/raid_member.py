@@ -1,7 +1,7 @@
 """Carries one-shots in the boot sectors of a RAID member, if /boot is on the array.
 
-GRUB reads arrays and cannot write them. The first 4 KiB of a member belong to no array: a file
-system of that size is there for GRUB what a plain partition would be (ADR 17).
+GRUB reads arrays and cannot write them. The first 4 KiB of a member are outside the array, so GRUB
+can use a file system of that size there like a plain partition (ADR 17).
 """
 
 import re
@@ -32,7 +32,7 @@ _METADATA: Final = "1.2"
 _BLOCK: Final = 512
 _UUID: Final = regex(r"([0-9A-F]{4})([0-9A-F]{4})-", re.ASCII)
 _REMEDY: Final = "«Old bytes in a RAID member» in one-shots.md"
-"""Where to read how to empty them: a boot loader in the partition itself would need them."""
+"""The instructions for emptying the sectors. A boot loader in the partition would need them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,7 +52,7 @@ class RaidMember(TrialBlock):
 
     @property
     def description(self) -> str:
-        """What it is, in an operator's words."""
+        """A description for the operator."""
         return f"{self.place}, a member of {self.member.array}"
 
     def against(self) -> tuple[str, ...]:
@@ -61,11 +61,11 @@ class RaidMember(TrialBlock):
         return (why,) if why else ()
 
     def why_hidden(self) -> str:
-        """Return nothing: the array has the disk."""
+        """Return an empty reason: the disk is in the array."""
         return ""
 
     def words(self) -> Mapping[str, str]:
-        """Return the number by which GRUB finds the file system."""
+        """Return the serial number by which GRUB finds the file system."""
         return {"CARRIER": f"{RAID_MEMBER}:{self.folder}", "CARRIER_UUID": self.folder}
 
     def read(self) -> dict[str, str] | Unknown:
@@ -77,7 +77,7 @@ class RaidMember(TrialBlock):
         """Replace the whole file system. Raises `LoaderError`."""
         with naming(self.member.device):
             present = self._read_ours()
-            # The block itself tells the number if udev has forgotten the disk.
+            # If udev no longer knows the disk, use the serial number that is stored on it.
             serial = self.folder or (present.serial if present else "")
             ours = SmallFat(serial, format_environment(values))
             write_boot_sectors(self.host, self.member, format_small_fat(ours))
@@ -124,8 +124,8 @@ class RaidMember(TrialBlock):
 def raid_members(host: Host) -> list[RaidMember]:
     """Return the members of the arrays that GRUB reads its menu from: it sees their disks.
 
-    A disk that has failed stays a member until somebody removes it. If it cannot be read any more,
-    it counts as one that has left.
+    A disk that has failed stays a member until somebody removes it. If it can no longer be read,
+    it counts as having left the array.
     """
     mount = mount_of(host, GRUB_FOLDER)
     members = () if isinstance(mount, Unknown) else members_below(host, mount.device)

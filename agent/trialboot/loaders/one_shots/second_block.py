@@ -1,8 +1,9 @@
-"""Reads GRUB's second environment block, which is in no file, and deletes a one-shot there.
+"""Reads GRUB's second environment block, which is not in a file, and deletes a one-shot there.
 
 GRUB cannot write to a file on btrfs. So the grub-editenv of GRUB 2.14, of openSUSE and of Fedora
-puts one-shots into a sector that btrfs leaves free, and tells its place in grubenv as `env_block`.
-What is there counts more (util/grub-editenv.c and util/grub.d/00_header.in of GRUB).
+puts one-shots into a sector that btrfs leaves free, and records its location in grubenv as
+`env_block`. Its values override those of grubenv (util/grub-editenv.c and util/grub.d/00_header.in
+of GRUB).
 """
 
 from collections.abc import Mapping, Sequence
@@ -44,7 +45,7 @@ class _Found:
 def with_second_block(
     host: Host, scripts: Sequence[Script], environment: Mapping[str, str]
 ) -> Mapping[str, str] | Unknown:
-    """Return the variables of both blocks, as the menu knows them after its first lines."""
+    """Return the variables of both blocks, as the menu sees them after its first lines."""
     if SECOND_BLOCK not in environment:
         return environment
     file = {name: value for name, value in environment.items() if name != SECOND_BLOCK}
@@ -64,8 +65,8 @@ def against_second_block(environment: Mapping[str, str] | Unknown) -> tuple[str,
 def forget_second_once(host: Host, cfg: str, environment: Mapping[str, str]) -> None:
     """Delete a one-shot from the second block. Raises `LoaderError`.
 
-    `cfg` is the path of the menu, and `environment` what is in grubenv. If the block is out of
-    reach, the menu is not known either, and says why.
+    `cfg` is the path of the menu, and `environment` the content of grubenv. If the block cannot be
+    read, the menu is unknown too, and reports why.
     """
     place = environment.get(SECOND_BLOCK)
     found = _find(host, cfg, place) if place else Unknown("there is none")
@@ -74,7 +75,7 @@ def forget_second_once(host: Host, cfg: str, environment: Mapping[str, str]) -> 
     values = variables_of(found.content)
     if not values.get(ONCE):
         return
-    # As GRUB leaves it: an empty one also counts more than one in grubenv.
+    # Leave it empty, as GRUB does: an empty value also overrides one in grubenv.
     content = edit_environment(found.content, {**values, ONCE: ""})
     if len(content) != len(found.content):
         raise LoaderError(f"{_NAME} on {found.device} is damaged: delete its next_entry by hand")
@@ -101,7 +102,7 @@ def _find(host: Host, cfg: str, place: str) -> _Found | Unknown:
 
 
 def _has_several_disks(host: Host, device: str) -> bool:
-    """Return whether the btrfs on a device has others, too (Documentation of /sys/fs/btrfs)."""
+    """Return whether the btrfs on a device spans several devices (see /sys/fs/btrfs)."""
     name = Path(device).name
     folders = host.path("/sys/fs/btrfs").glob("*/devices")
     return any((folder / name).exists() and len(list(folder.iterdir())) > 1 for folder in folders)

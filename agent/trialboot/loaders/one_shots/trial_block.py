@@ -1,4 +1,4 @@
-"""Does what all carriers with an environment block of ours, `trial.env`, do alike.
+"""Implements what all carriers with our own environment block, `trial.env`, have in common.
 
 GRUB reads the entry there, clears it, checks that it is cleared, and only then boots it
 (packaging/grub/09_trialboot). The block of a kexec trial is used by the shutdown, and not by GRUB.
@@ -39,12 +39,12 @@ class TrialBlock(ABC):
     below: ClassVar[str] = "trialboot"
     """The folder of our files on that file system."""
     is_marked: ClassVar[bool] = True
-    """GRUB clears it when it starts: `SET_IN_THIS_BOOT` tells whether there is one."""
+    """Whether GRUB clears the one-shot at startup; `SET_IN_THIS_BOOT` then records it."""
 
     @property
     @abstractmethod
     def description(self) -> str:
-        """What it is, in an operator's words."""
+        """A description for the operator."""
 
     @abstractmethod
     def against(self) -> tuple[str, ...]:
@@ -92,7 +92,7 @@ class TrialBlock(ABC):
         """Delete a one-shot completely: no part of it may have an effect later."""
         if self.pending():
             self.write({ONCE: ""})
-            if self.is_marked:  # else it may be that of a carrier out of reach
+            if self.is_marked:  # otherwise the marker may belong to an unreachable carrier
                 self.host.path(SET_IN_THIS_BOOT).unlink(missing_ok=True)
 
     def pending(self) -> str:
@@ -100,7 +100,7 @@ class TrialBlock(ABC):
         return known(self.read_once())
 
     def read_once(self) -> str | Unknown:
-        """Return the same for a menu that is read: it is not known if the block is none."""
+        """Return the entry that is booted once, or Unknown if the block cannot be read."""
         try:
             values = self.read_followed()
         except OSError as error:
@@ -126,9 +126,9 @@ class TrialBlock(ABC):
         return self.host.exists(SET_IN_THIS_BOOT)
 
     def why_perhaps_lost(self) -> str:
-        """Return why a one-shot that is gone was perhaps never followed; empty if it was.
+        """Return why a cleared one-shot may never have been booted; empty if it was.
 
-        Where GRUB clears it, it does so on disk before it starts anything: that is the evidence.
+        GRUB clears it on disk before it starts anything, so a cleared block is the evidence.
         Raises `OSError`.
         """
         return ""
@@ -140,7 +140,7 @@ class TrialBlock(ABC):
         return read_block(self.host, self.place)
 
     def write(self, values: Mapping[str, str]) -> None:
-        """Replace the block durably. Raises `LoaderError`, also if the present file is none."""
+        """Replace the block durably. Raises `LoaderError`, also if the file is not a block."""
         path = self.host.path(self.place)
         with naming(self.place):
             known(self.read())
@@ -150,7 +150,7 @@ class TrialBlock(ABC):
             checkpoint_journal(path.parent)
 
     def has_files(self) -> bool:
-        """Return whether there is anything of ours where the block would be."""
+        """Return whether our folder for the block exists."""
         return self.host.path(self.own_folder).is_dir()
 
     def remove(self) -> None:
