@@ -60,7 +60,7 @@ def edits_in_menu(host: Host, menu: Menu, kept: KeptBoot) -> tuple[str, ...]:
     entry = _known_good_entry(menu)
     if entry is None:
         return ()
-    written = _without_second(_written(kept), kept, entry.initrds)
+    written = _expected(kept, entry.initrds)
     return (*_edits_of(host, entry, written), *_other_edits(host, menu.loader))
 
 
@@ -77,15 +77,11 @@ def _known_good_entry(menu: Menu) -> MenuEntry | None:
     return next((entry for entry in menu.entries if entry.id == KNOWN_GOOD), None)
 
 
-def _written(kept: KeptBoot) -> _Written:
-    return _Written(kept.kernel, kept.initrds, kept.devicetree, kept.command_line)
-
-
-def _without_second(written: _Written, kept: KeptBoot, initrds: Sequence[str]) -> _Written:
-    """Leave out the second initrd, which is trialboot's own, where a menu does not name it."""
+def _expected(kept: KeptBoot, named: Sequence[str]) -> _Written:
+    """Return what our entry should load. trialboot's second initrd may be missing from `named`."""
     has_second = any(word.startswith((FIRMWARE_WORD, MODULES_WORD)) for word in kept.words)
-    is_named = len(initrds) >= len(written.initrds)
-    return written if is_named or not has_second else written._replace(initrds=kept.initrds[:-1])
+    initrds = kept.initrds[:-1] if has_second and len(named) < len(kept.initrds) else kept.initrds
+    return _Written(kept.kernel, initrds, kept.devicetree, kept.command_line)
 
 
 def _edits_of(host: Host, entry: MenuEntry, written: _Written) -> Iterator[str]:
@@ -138,7 +134,7 @@ def _edits_of_script(host: Host, kept: KeptBoot) -> Iterator[str]:
     if isinstance(script, Unknown):
         yield script.why
         return
-    written = _without_second(_written(kept), kept, script.initrds)
+    written = _expected(kept, script.initrds)
     if difference := other_arguments(script.command_line, written.command_line):
         yield f"{KNOWN_GOOD_FILE} now {difference}"
     if script[:3] != written[:3]:

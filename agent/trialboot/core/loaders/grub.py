@@ -33,7 +33,7 @@ from trialboot.core.loaders.menu import (
     Menu,
     known_good_of,
 )
-from trialboot.core.loaders.savedentry import with_once
+from trialboot.core.loaders.savedentry import ONCE, with_once
 from trialboot.core.regex import regex
 
 BLOCK_SIZE: Final = 1024
@@ -46,7 +46,6 @@ _FOLDER_CARRIERS: Final = frozenset({BOOT_NEXT, OWN_BLOCK, KEXEC})
 """The carriers that name a folder."""
 _SECONDS: Final = regex(r"\s*\d", re.ASCII)
 """A timeout. GRUB reads the leading number, and waits for a key without one, as with `-1`."""
-_ONCE: Final = "next_entry"
 _SAVED_ENTRY: Final = "saved_entry"
 _MARK: Final = "\x01"
 """A placeholder for an entry name in the environment block, to trace where the script uses it."""
@@ -151,7 +150,7 @@ def _parse_files(
         return done
 
     now = run(environment)
-    afterwards = {**now.state.block, _ONCE: ""}
+    afterwards = {**now.state.block, ONCE: ""}
     runs = _Runs(
         now=now,
         later=run(afterwards),
@@ -161,7 +160,7 @@ def _parse_files(
     maker, once = (EntryMaker(boot_entries, has_retries=RETRY in files[0].text) for _ in "ab")
     for entries, done in (
         (maker, runs.later),
-        (once, now if environment.get(_ONCE) else runs.asked),
+        (once, now if environment.get(ONCE) else runs.asked),
     ):
         done.state.variables[RETRY] = now.state.variables.get(RETRY, "")
         entries.add(done)
@@ -196,7 +195,7 @@ def _menu(environment: Mapping[str, str], runs: _Runs, maker: EntryMaker) -> Men
     now, later = runs.now, runs.later
     entries = tuple(maker.entries)
     saved = now.state.block.get(_SAVED_ENTRY, "")
-    default, boots, asked = _default(later), _default(now), environment.get(_ONCE, "")
+    default, boots, asked = _default(later), _default(now), environment.get(ONCE, "")
     obeys = _default(runs.asked) == _MARK
     # An empty default boots the first entry, and still counts as a one-shot.
     is_once = boots != default or (obeys and boots == asked != "")
