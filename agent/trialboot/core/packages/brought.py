@@ -8,7 +8,6 @@ from trialboot.core.packages.change import PackageChange, touches_boot
 from trialboot.core.packages.transaction import Journal, Transaction
 from trialboot.core.timestamp import Timestamp
 
-_MAX_NAMES: Final = 3
 _KERNELS: Final = ("linux-image-", "proxmox-kernel-", "pve-kernel-")
 """Name prefixes of dpkg's kernel packages. The package of one kernel has the release in its name;
 others, such as linux-image-amd64, always depend on the newest kernel."""
@@ -63,14 +62,13 @@ def _is_kernel(row: PackageChange, release: str) -> bool:
 def _brought(
     run: Transaction, rows: Sequence[PackageChange], all_rows: Sequence[PackageChange]
 ) -> Brought:
-    chosen = rows[:_MAX_NAMES]
-    if chosen[0].architecture in _RPM_ARCHITECTURES:
-        return _by_dnf(run, chosen)
+    if rows[0].architecture in _RPM_ARCHITECTURES:
+        return _by_dnf(run, rows)
     # A new kernel is pulled in by a metapackage that depends on the newest one.
     followers = [name for name in _upgraded(all_rows) if name.startswith(_KERNELS)]
-    names = followers or _upgraded(chosen)
+    names = followers or _upgraded(rows)
     hold = f"apt-mark hold {' '.join(names)}" if names else ""
-    return Brought(run=run, undo=_undo_by_apt(chosen), hold=hold)
+    return Brought(run=run, undo=_undo_by_apt(rows), hold=hold)
 
 
 def _upgraded(rows: Sequence[PackageChange]) -> list[str]:

@@ -40,7 +40,7 @@ def _rows(condition: Condition) -> Iterator[HalfInstalled]:
     if to_configure:
         yield HalfInstalled(what="; ".join(to_configure), command="dpkg --configure -a")
     if cut_short:
-        names = " ".join(each.name for each in cut_short[:_MAX_NAMES])
+        names = " ".join(each.name for each in cut_short)
         command = f"apt-get install --reinstall {names}"
         yield HalfInstalled(what=_describe(cut_short), command=command)
     if isinstance(condition.unfinished, tuple):

@@ -60,6 +60,14 @@ BROUGHT = {
             "apt-mark hold firmware-a",
         ),
     ),
+    "however many packages there are, the commands name all of them": (
+        *((run("2", *(row(f"grub-{name}", "1", "2") for name in "abcd")),), "6.1", False),
+        (
+            "2",
+            "apt-get install --allow-downgrades grub-a=1 grub-b=1 grub-c=1 grub-d=1",
+            "apt-mark hold grub-a grub-b grub-c grub-d",
+        ),
+    ),
     "neither firmware of the same run nor a kernel that follows no newest one is held": (
         *((run("2", row("firmware-a", "1", "2"), BY_HAND),), NEW, True),
         ("2", "apt-get remove linux-image-6.12.117-amd64", ""),

@@ -41,6 +41,15 @@ CUT_OFF = "dnf's transaction 7 has not ended"
             ],
         ),
         (
+            Condition(half_done=left(**dict.fromkeys("abcd", "half-installed"))),
+            [
+                (
+                    "a is half-installed, b is half-installed, c is half-installed and 1 more",
+                    "apt-get install --reinstall a b c d",
+                )
+            ],
+        ),
+        (
             Condition(updates=("0001",)),
             [(STOPPED, CONFIGURE)],
         ),
