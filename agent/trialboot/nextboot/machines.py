@@ -146,6 +146,7 @@ class Machines:
         """Write several initrds into one file, as a boot loader does in memory."""
         with errors_as(HostError), self._host.path(_INITRD).open("wb") as whole:
             for path in initrds:
+                whole.write(bytes(-whole.tell() % 4))  # the kernel finds only an aligned archive
                 whole.write(self._host.path(path).read_bytes())
         return _INITRD
 

@@ -17,7 +17,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.fleet.board import Asked, Entry, Permission
 from trialboot.core.nextboot.change import Change, Kind
-from trialboot.core.nextboot.guest import FOLDER, Guest, Needs, Report
+from trialboot.core.nextboot.guest import FOLDER, Guest, Needs, Plan, Report
 from trialboot.core.nextboot.rehearsal import LostProgram, Rehearsal
 from trialboot.core.nextboot.rootdisk import RootDisk
 from trialboot.core.record import plain
@@ -29,6 +29,7 @@ from trialboot.core.words import Answer, Risk, Said
 from trialboot.nextboot.rehearsal import read_root_disk, rehearse
 from trialboot.nextboot.rehearsed import RECORD, can_rehearse, read_rehearsed
 from trialboot.writers import objects, store
+from trialboot.writers.guest.image import Contents, write_image
 
 OLD, NEW = "6.12-old", "7.2-new"
 MENU = "".join(
@@ -163,6 +164,31 @@ def test_an_initrd_counts_as_damaged_only_if_the_running_kernel_can_use_its_own(
 ) -> None:
     guests.complaining, guests.mute = complaining, mute
     assert _rehearse(guests).initrd == why
+
+
+@pytest.mark.parametrize("library", ["libbpf.so.1", "libbpf.so.0"])
+def test_the_guest_gets_the_libbpf_that_this_host_has(host: BootHost, library: str) -> None:
+    """Ubuntu 22.04 has only libbpf.so.0."""
+    host.write(f"/usr/lib/{library}", "the library")
+    cache = f"\t{library} (libc6,{host.host.architecture.linker}) => /usr/lib/{library}\n"
+    door = replace(host.host, run=lambda argv: cache if argv[0] == "ldconfig" else _run(argv))
+    write_image(door, "/image", Contents(plan=Plan(nonce="", seconds=0), files={}))
+    assert b"the library" in door.path("/image").read_bytes()
+
+
+def test_several_initrds_are_joined_as_grub_does_it(guests: Guests) -> None:
+    guests.host.write("/boot/microcode.img", "odd")
+    guests.host.write(
+        "/boot/grub/grub.cfg", MENU.replace("initrd /", "initrd /boot/microcode.img /")
+    )
+    joined = []
+
+    def run(guest: Guest) -> None:
+        joined.append(guests.host.host.path(guest.initrd).read_bytes())
+        guests.run(guest)
+
+    rehearse(guests.host.host, OUTLOOK, run, lambda _release: Needs())
+    assert f"odd\0initrd {NEW}".encode() in joined
 
 
 def test_a_kernel_whose_initrd_is_missing_is_not_asked(guests: Guests) -> None:

@@ -3,6 +3,7 @@
 import os
 import stat
 from collections.abc import Iterable
+from contextlib import suppress
 from typing import Final
 
 from trialboot.core.facts import Unknown
@@ -17,14 +18,15 @@ _LINKER_CACHE: Final = "/etc/ld.so.cache"
 
 
 class Files:
-    """The members of an initramfs: folders are added as they are needed."""
+    """The members of an initramfs. Folders are added as they are needed.
+
+    A file that this host lacks is left out: the guest reports what it could not try without it.
+    """
 
     def __init__(self, host: Host) -> None:
         self._host = host
         self._members: dict[str, bytes] = {}
         self._libraries: dict[str, str] | None = None
-        self.missing: list[str] = []
-        """The requested files that this host does not have."""
 
     def pack(self) -> bytes:
         """Return the archive."""
@@ -37,10 +39,8 @@ class Files:
 
     def copy(self, path: str, target: str) -> None:
         """Add a file of this host at another path."""
-        try:
+        with suppress(OSError):
             self.put(target, self._host.path(path).read_bytes())
-        except OSError:
-            self.missing.append(path)
 
     def put_device(self, path: str, major: int, minor: int) -> None:
         """Add the node of a character device."""
@@ -63,7 +63,6 @@ class Files:
                 return
             content = place.read_bytes()
         except OSError:
-            self.missing.append(path)
             return
         self._add(real, _FILE | (mode & 0o777), content)
         if content.startswith(_ELF):
@@ -76,11 +75,8 @@ class Files:
 
     def take_library(self, name: str) -> None:
         """Add a library, found as the dynamic loader finds it."""
-        path = self._known_libraries().get(name)
-        if path:
+        if path := self._known_libraries().get(name):
             self.take(path)
-        else:
-            self.missing.append(name)
 
     def _add(self, path: str, mode: int, content: bytes, device: tuple[int, int] = (0, 0)) -> None:
         path = path.strip("/")

@@ -9,6 +9,7 @@ from trialboot.core.errors import StoreError
 from trialboot.core.nextboot.guest import PLAN, Plan
 from trialboot.core.nextboot.podway import POD
 from trialboot.core.record import plain
+from trialboot.host import libbpf
 from trialboot.host.door import Host
 from trialboot.host.files import errors_as
 from trialboot.writers.guest.files import Files
@@ -17,7 +18,7 @@ from trialboot.writers.guest.python import put_program
 
 _PROGRAM: Final = "trialboot.workers.guest_init"
 _POD_PROGRAM: Final = "trialboot.workers.guest_pod"
-_LIBRARIES: Final = ("libbpf.so.1", "libgcc_s.so.1")
+_LIBRARIES: Final = (*libbpf.LIBRARIES, "libgcc_s.so.1")
 """Libraries that are loaded by name at run time; libgcc_s when a thread exits."""
 _EMPTY: Final = ("dev", "proc", "sys", "run", "tmp", "root", "var")
 
@@ -35,8 +36,8 @@ class Contents:
     """Where the modules are that the plan names; None for a kernel without modules."""
 
 
-def write_image(host: Host, path: str, contents: Contents) -> tuple[str, ...]:
-    """Write the initramfs; return what is missing on this host. Raises `TrialbootError`."""
+def write_image(host: Host, path: str, contents: Contents) -> None:
+    """Write the initramfs. Raises `TrialbootError`."""
     files = Files(host)
     for folder in _EMPTY:
         files.put_folder(folder)
@@ -57,4 +58,3 @@ def write_image(host: Host, path: str, contents: Contents) -> tuple[str, ...]:
     with errors_as(StoreError, f"{path} cannot be written"):
         target.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         target.write_bytes(files.pack())
-    return tuple(files.missing)
