@@ -154,10 +154,10 @@ def _read_script(host: Host) -> _Written | Unknown:
         kernel, initrds, script = (
             " ".join(shlex.split(values[name])) for name in ("KERNEL", "INITRDS", "COMMAND_LINE")
         )
+        devicetree = " ".join(shlex.split(values.get("DEVICETREE", "")))
     except (KeyError, ValueError):
         return Unknown(f"{KNOWN_GOOD_FILE} does not say any more what the known-good is")
     words = commands_of(f"linux {script}")[0][1:]
-    devicetree = " ".join(shlex.split(values.get("DEVICETREE", "")))
     return _Written(kernel, tuple(initrds.split()), devicetree, as_command_line(words))
 
 

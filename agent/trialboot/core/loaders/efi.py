@@ -217,7 +217,7 @@ def _nodes(path: bytes) -> list[_Node] | Unknown:
 
 def _partition(node: bytes) -> Partition | Unknown:
     if len(node) != _DISK.size:
-        return Unknown("udev does not describe its partition as UEFI does")
+        return Unknown("its device path has an invalid partition node")
     number, start, size, signature, scheme, kind = _DISK.unpack(node)
     if (scheme, kind) not in {(1, 1), (2, 2)}:
         return Unknown("its partition is neither of a GPT nor of an MBR")

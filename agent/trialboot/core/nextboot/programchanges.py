@@ -76,7 +76,8 @@ def _gone(then: BootPrograms | Unknown, now: BootPrograms) -> Iterator[Change]:
 def _damaged(now: BootPrograms) -> Iterator[Change]:
     for program in now.programs:
         if program.damage:
-            why = f"{_NO_WAY_BACK}: make room on its partition, and run «grub-install»"
+            installer = _installer(program, now.modules)
+            why = f"{_NO_WAY_BACK}: make room on its partition, and run «{installer}»"
             what = (program.place, "whole", program.damage)
             yield change(Kind.LOADER_DAMAGED, *what, Risk.DANGER, why)
 
@@ -92,7 +93,8 @@ def _revoked(now: BootPrograms) -> Iterator[Change]:
             level = newer_level(level, program.revokes)
     for program in now.programs:
         if refused := revoked_by(level, program.generations):
-            why = f"{_NO_WAY_BACK}: update the signed GRUB and shim, and run «grub-install»"
+            installer = _installer(program, now.modules)
+            why = f"{_NO_WAY_BACK}: update the signed GRUB and shim, and run «{installer}»"
             what = (program.place, "accepted", f"revoked ({refused})")
             yield change(Kind.LOADER_REVOKED, *what, Risk.DANGER, why)
 

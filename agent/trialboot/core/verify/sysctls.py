@@ -59,4 +59,5 @@ def _interface_in(name: str) -> tuple[str, str, str]:
 def renamed(name: str, names: Mapping[str, str]) -> str:
     """Return a sysctl's name after its interface was renamed."""
     head, middle, tail = _interface_in(name)
-    return f"{head}{names.get(middle, middle)}{tail}" if middle else name
+    link = middle.replace("/", ".")
+    return f"{head}{names.get(link, link).replace('.', '/')}{tail}" if middle else name

@@ -128,7 +128,7 @@ def test_a_path_may_have_several_parts_vendors_nodes_alternatives_and_optional_d
         (option(DISK), "has no end"),
         (option(b"\4\4\3\0"), "no length"),
         (option(b"\4\4\xff\0"), "no length"),
-        (option(node(4, 1, b"short"), END), "does not describe its partition"),
+        (option(node(4, 1, b"short"), END), "has an invalid partition node"),
         (option(node(4, 1, bytes(38)), END), "neither of a GPT nor of an MBR"),
         (option(DISK, DISK, END), "two partitions"),
         (option(DISK, node(4, 4, b"\x00\xd8\0\0"), END), "file name is no UTF-16"),

@@ -161,6 +161,8 @@ def test_the_cure_is_the_command_of_this_host(folder: str, place: str, command: 
     )
     (row,) = program_changes(BLIND, now)
     assert f"run «{command}»" in row.why
+    damaged = replace(now, programs=(replace(SDA, place=place, damage="cut short"),))
+    assert all(f"run «{command}»" in row.why for row in program_changes(BLIND, damaged))
 
 
 def test_a_boot_sector_that_was_overwritten_starts_no_grub() -> None:

@@ -432,6 +432,7 @@ RENAMED = [
     ("net.ipv4.conf.eth0.rp_filter", "net.ipv4.conf.ens3.rp_filter"),
     ("net.ipv6.conf.eth0.forwarding", "net.ipv6.conf.ens3.forwarding"),
     ("net.ipv4.conf.eth1.rp_filter", "net.ipv4.conf.eth1.rp_filter"),
+    ("net.ipv4.conf.lan/0.rp_filter", "net.ipv4.conf.lan/1.rp_filter"),
     ("net.ipv4.neigh.eth0.app_solicit", "net.ipv4.neigh.eth0.app_solicit"),
     ("net.ipv4.conf.eth0.a.b", "net.ipv4.conf.eth0.a.b"),
     ("net.ipv4.conf.eth0", "net.ipv4.conf.eth0"),
@@ -442,7 +443,7 @@ RENAMED = [
 
 @pytest.mark.parametrize(("name", "after"), RENAMED)
 def test_a_setting_follows_its_interface(name: str, after: str) -> None:
-    assert renamed(name, {"eth0": "ens3", "": "wrong"}) == after
+    assert renamed(name, {"eth0": "ens3", "lan.0": "lan.1", "": "wrong"}) == after
 
 
 @given(st.text(), st.text())
