@@ -1,1 +1,1 @@
-"""Decides when a boot is tried, accepted and taken back."""
+"""Decides when a boot set is tried, accepted and rolled back."""

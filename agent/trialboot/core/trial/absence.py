@@ -1,7 +1,7 @@
-"""Computes how long a trial keeps a node out of service: from the order to reboot to the uncordon.
+"""Computes how long a trial keeps a node out of service: from the reboot request to the uncordon.
 
-The times are the API server's, because a host's own clock may be wrong after its start. Where that
-server was away, nothing is known.
+The times come from the API server, because a host's own clock may be wrong after a boot. If the
+server was unreachable, the duration is unknown.
 """
 
 from dataclasses import replace
@@ -15,15 +15,15 @@ from trialboot.core.trial.node import DesiredState
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Absence:
-    """The last time for which a node was out of service."""
+    """The most recent period in which a node was out of service."""
 
     boot: BootId
-    """The boot that was left for the trial; once it is over, the one in which it has ended."""
+    """The boot before the trial; once the absence is over, the boot in which it ended."""
     since: Timestamp
     earlier: float = 0.0
-    """Seconds from the order to reboot to `since`: pods may have had time to end."""
+    """Seconds from the reboot request to `since`, in which pods may have been shutting down."""
     seconds: float | None = None
-    """How long it was; None while it lasts."""
+    """The duration; None while the absence lasts."""
 
 
 def follow(
@@ -35,10 +35,11 @@ def follow(
     earlier: float = 0.0,
     late: bool = False,
 ) -> Absence | None:
-    """Return what is known once a desired state was delivered; None if that is nothing.
+    """Return the absence after a desired state was delivered; None if none is known.
 
-    `cordoned` is the node's state after that, and `earlier` belongs to the reboot under way.
-    `late`: somebody else may have uncordoned the node long before this look.
+    `cordoned` is the node's state after the delivery. `earlier` is `Absence.earlier` for the
+    reboot under way. `late` means that somebody else may have uncordoned the node long before this
+    check.
     """
     boot = BootId(desired.boot)
     if desired.reason == AHEAD:

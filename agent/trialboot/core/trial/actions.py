@@ -36,7 +36,7 @@ class ForgetOnce:
     """Delete a one-shot."""
 
     spent: bool = False
-    """Delete only what is left of a one-shot that has booted; one that still waits is not ours.
+    """Delete only the remains of a consumed one-shot. A pending one is not ours, and stays.
 
     Firmware may keep BootNext, or add our entry to BootOrder.
     """
@@ -68,14 +68,14 @@ class Secure:
 
 @dataclass(frozen=True, slots=True)
 class GiveUp:
-    """Delete a kept boot set that nothing needs from the vault, to free its room."""
+    """Delete a boot set that is no longer needed from the vault, to free its space."""
 
     boot_set: BootSet
 
 
 @dataclass(frozen=True, slots=True)
 class Tell:
-    """Store what the Node object should say, until the API server can be reached."""
+    """Store the desired state of the Node object until the API server can be reached."""
 
     STORED_KEYS: ClassVar[dict[str, str]] = {"desired": "wish"}
 
@@ -84,7 +84,7 @@ class Tell:
 
 @dataclass(frozen=True, slots=True)
 class Reboot:
-    """Restart the machine, unless another boot than `leaving` runs already."""
+    """Restart the machine, unless the running boot is no longer `leaving`."""
 
     why: str
     leaving: BootId

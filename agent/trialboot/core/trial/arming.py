@@ -42,9 +42,9 @@ def seen(trial: Trial, event: Seen, policy: Policy) -> Decision:
 
 
 def unknown_for_long(trial: Trial, event: UnknownForLong) -> Decision:
-    """Give the loader back to a host at rest that would stay on the known-good for ever.
+    """Unpin the boot loader of a host at rest that would otherwise stay on the known-good forever.
 
-    It is pinned again after a sound verdict, once it is known what the host itself would boot.
+    It is pinned again after a sound verdict, once the wanted boot set is known.
     """
     good, is_at_rest = trial.known_good, trial.phase is Phase.STEADY and not trial.condemned
     if good is None or not (trial.pinned and trial.next_unknown and is_at_rest):
@@ -55,7 +55,7 @@ def unknown_for_long(trial: Trial, event: UnknownForLong) -> Decision:
         f"boot loader is its own again, and {good.release} is not the default any more"
     )
     tell = tell_cluster(trial, event.at, "NextBootUnknown", words)
-    # It stays pinned in the record until `Unpin` is done (`giving_back`).
+    # The record says pinned until `Unpin` has been performed (see `giving_back`).
     return Decision(trial=replace(trial, drill=None), todo=(*forget, Unpin(), tell))
 
 
@@ -75,7 +75,7 @@ def _seen_pinned(trial: Trial, event: Seen, good: BootSet) -> Decision:
 
 
 def _seen_before_drill(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> Decision:
-    """Prepare a drill, or call it off and decide as without one."""
+    """Prepare a drill, or call it off and decide as if there were none."""
     if once := _foreign_one_shot(trial, event):
         trial = replace(trial, drill=None)
         words = f"the drill is called off: {_describe_foreign(once)}"
@@ -84,14 +84,14 @@ def _seen_before_drill(trial: Trial, event: Seen, wanted: Choice, good: BootSet)
     if not why:
         return drill.seen(trial, event, wanted, good)
     off = drill.call_off(trial, event.at, why)
-    # What is booted once now is the drill's, and goes in any case.
+    # The current one-shot belongs to the drill, and is deleted or replaced in any case.
     after = _seen_at_rest(off.trial, replace(event, once=None), wanted, good)
     is_replaced = any(isinstance(action, BootOnce) for action in after.todo)
     return after if is_replaced else replace(after, todo=(*off.todo, *after.todo))
 
 
 def _foreign_one_shot(trial: Trial, event: Seen | UnknownForLong) -> Choice | None:
-    """Return a one-shot that somebody else has set, for example with grub-reboot; else None."""
+    """Return a one-shot that somebody else has set, for example with grub-reboot; or None."""
     once, wanted = event.once, event.wanted if isinstance(event, Seen) else None
     if not isinstance(once, Choice):
         return None
@@ -133,7 +133,7 @@ def _given_back(trial: Trial, event: Seen) -> Decision:
     unpinned = replace(without_candidate(trial), hold=None, drill=None)
     words = "observe mode: boot loader and cordon are the host's own again"
     tell = tell_cluster(trial, event.at, "Observing", words)
-    if trial.pinned:  # and it stays so in the record until `Unpin` is done (`giving_back`)
+    if trial.pinned:  # the record says so until `Unpin` has been performed (see `giving_back`)
         return Decision(trial=unpinned, todo=(*forget, Unpin(), tell))
     return Decision(trial=with_story(unpinned, event.at, words), todo=(tell,))
 
@@ -161,7 +161,7 @@ def _seen_at_rest(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> D
     if _is_refused(trial, wanted):
         return _refuse(trial, event.at, wanted)
     if once := _foreign_one_shot(trial, event):
-        # Arm nothing now: the first snapshot after that boot does it.
+        # Arm nothing now: the first snapshot after that boot arms the change.
         why = f"{_describe_foreign(once)}; the change is armed after that"
         return _refuse(trial, event.at, replace(wanted, obstacles=(why,)), head="not armed yet")
     return _arm(replace(trial, story=()), event.at, wanted, good)
@@ -171,7 +171,7 @@ def _seen_armed(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> Dec
     at, armed, disarmed = event.at, trial.candidate, without_candidate(trial)
     fingerprint = wanted.boot_set.fingerprint
     if once := _foreign_one_shot(trial, event):
-        # It has replaced our one-shot. If its boot fails, our candidate has not failed by that.
+        # It has replaced our one-shot. A failure of its boot must not count against our candidate.
         disarmed = with_story(disarmed, at, f"armed no more: {_describe_foreign(once)}")
         return _seen_at_rest(disarmed, event, wanted, good)
     if trial.hold:

@@ -1,7 +1,7 @@
-"""Decides what the Node object says around a reboot, where no event of the trial says it.
+"""Decides the Node object's desired state around a reboot, where no event of the trial sets it.
 
-What the Node should say is of the boot in which it was decided, and no other boot delivers it:
-what was true then need not be true now.
+A desired state belongs to the boot in which it was decided. No other boot delivers it, because it
+may no longer be true.
 """
 
 from dataclasses import replace
@@ -15,25 +15,25 @@ from trialboot.core.words import Phase
 AHEAD: Final = "TrialAhead"
 """The reason of the desired state before a trial."""
 AFTER_BOOT: Final = 1800.0
-"""Seconds of uptime in which others undo the cordon that they set before the reboot.
+"""The uptime, in seconds, within which other tools undo a cordon that they set before the reboot.
 
-So long a cordoned Node is looked at each minute.
+During this time a cordoned Node is checked every minute.
 """
 _OBSERVING: Final = "Observing"
 
 
 def before_trial(trial: Trial, candidate: Choice, at: Timestamp) -> DesiredState:
-    """Return what a reboot desires that tries the candidate: no pod should find that unproven."""
+    """Return the desired state for a reboot into the candidate, to keep pods off until proven."""
     return tell_cluster(
         trial, at, AHEAD, f"this reboot tries {candidate.boot_set.release}"
     ).desired
 
 
 def first_desired(trial: Trial, before: DesiredState | None, at: Timestamp) -> DesiredState | None:
-    """Return what the Node object says until this boot has a verdict; None if it says that.
+    """Return the desired state until this boot has a verdict; None if `before` still applies.
 
-    It is called once it is known what runs. What was desired last may be of another boot, or of a
-    reboot that was called off. A node that never had a desired state has none now.
+    It is called once the running boot set is known. `before` may belong to another boot, or to a
+    reboot that was called off. A node that never had a desired state does not get one here.
     """
     if before is None or (before.boot == trial.boot and before.reason != AHEAD):
         return None
@@ -41,11 +41,11 @@ def first_desired(trial: Trial, before: DesiredState | None, at: Timestamp) -> D
         return replace(before, boot=trial.boot, at=at, notices=())
     reason, words = _standing(trial)
     tell = tell_cluster(trial, at, reason, words, cordon=trial.cordon)
-    return replace(tell.desired, notices=())  # the cluster hears of what happened by other Events
+    return replace(tell.desired, notices=())  # other Events report what happened
 
 
 def _standing(trial: Trial) -> tuple[str, str]:
-    """Return the reason and the message for a boot of which nothing else is known yet."""
+    """Return the reason and the message for a boot about which nothing else is known yet."""
     release = trial.running.boot_set.release if trial.running else "this boot"
     match trial.phase:
         case Phase.TRIAL:

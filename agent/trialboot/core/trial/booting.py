@@ -32,7 +32,7 @@ def booted(trial: Trial, event: Booted, policy: Policy) -> Decision:
     if policy.armed and trial.drill and drill.is_cut_off_now(trial.drill, event):
         return drill.cut_off(trial, event, trial.drill)
     if isinstance(event.running, Unknown):
-        # Nothing follows from this; the next snapshot reads it again.
+        # Decide nothing yet; the next snapshot tries again to read it.
         trial = replace(trial, boot=event.boot, running=None, judged=None, misled=event.misled)
         words = f"what this boot loaded is not known: {event.running.why}"
         return Decision(trial=with_story(trial, event.at, words))
@@ -45,7 +45,7 @@ def booted(trial: Trial, event: Booted, policy: Policy) -> Decision:
 
 
 def _booted_unarmed(trial: Trial, event: Booted) -> Decision:
-    """End a trial in observe mode, unless its one-shot has not booted yet; and a drill."""
+    """In observe mode, end a drill, and end a trial unless its one-shot is still pending."""
     todo: tuple[Action, ...] = ()
     if trial.drill and event.boot != trial.drill.boot:
         todo = (ForgetOnce(),) if drill.still_waits(trial.drill, event) else ()
@@ -105,7 +105,7 @@ def _booted_past(trial: Trial, event: Booted) -> Decision:
 
 
 def _once_is_gone(trial: Trial, event: Booted) -> Decision:
-    """Condemn an armed candidate if it was started, and let it wait if it was not."""
+    """Fail an armed candidate if it was started; otherwise leave it for a later boot."""
     if event.instead == PICKED:
         words = f"the known-good was picked in the boot menu, not {_release(trial)}: respected"
         return _disarm(trial, event, words)
@@ -126,7 +126,7 @@ def _failed(trial: Trial, event: Booted, how: str) -> Decision:
 
 
 def _perhaps_not_started(trial: Trial, event: Booted) -> Decision:
-    """Try a candidate once more whose one-shot is gone without a trace; after that, none here."""
+    """Retry a candidate whose one-shot vanished; after a second loss, stop trials on this host."""
     if not trial.once_lost:
         words = f"{_release(trial)} is tried once more, because {event.unproven}"
         return _disarm(replace(trial, once_lost=True), event, words)
@@ -137,7 +137,7 @@ def _perhaps_not_started(trial: Trial, event: Booted) -> Decision:
 
 
 def _still_waits(trial: Trial, event: Booted) -> bool:
-    """Return whether our own one-shot has not booted yet.
+    """Return whether our own one-shot is still pending.
 
     If the pending one-shot is somebody else's, ours is gone: this boot has consumed it, or it was
     overwritten. Then the candidate counts as tried, because it must not be tried twice.
@@ -163,7 +163,7 @@ def _is_armed(trial: Trial, event: Booted, running: Choice) -> bool:
 
 
 def _disarm(trial: Trial, event: Booted, words: str) -> Decision:
-    """Disarm the candidate as one that has not failed: the next snapshot may arm it again."""
+    """Disarm the candidate without failing it: the next snapshot may arm it again."""
     todo = (ForgetOnce(),) if _still_waits(trial, event) else ()
     return Decision(trial=with_story(without_candidate(trial), event.at, words), todo=todo)
 

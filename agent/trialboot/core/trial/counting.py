@@ -1,4 +1,4 @@
-"""Decides which counter of the metrics the end of a trial increases."""
+"""Decides which metrics counter to increment when a trial ends."""
 
 from collections.abc import Mapping
 from types import MappingProxyType
@@ -22,7 +22,7 @@ _COUNTERS: Final[Mapping[tuple[Phase, Phase], str]] = MappingProxyType(
 def counter_of(before: Decision, after: Decision) -> str:
     """Return the counter that increases between two decisions; empty for none.
 
-    A candidate is blessed once it is kept: that may be later than its verdict, or never.
+    A candidate counts as blessed once it is kept, which may be later than its verdict, or never.
     """
     proven, trial = _proven(before), after.trial
     is_known_good = proven is not None and trial.pinned and trial.known_good == proven
@@ -36,7 +36,7 @@ def _proven(decision: Decision) -> BootSet | None:
     trial = decision.trial
     if trial.phase is Phase.TRIAL:
         return trial.candidate.boot_set if trial.candidate else None
-    # Only a blessing deletes what is left of a one-shot that has booted.
+    # Only a blessing both keeps a boot set and deletes the remains of a consumed one-shot.
     is_blessing = _is_keeping(decision) and ForgetOnce(spent=True) in decision.todo
     return trial.known_good if is_blessing else None
 

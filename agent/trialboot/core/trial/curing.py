@@ -20,12 +20,12 @@ from trialboot.core.trial.values import (
 
 
 def cured(trial: Trial, event: Cured, policy: Policy) -> Decision:
-    """Condemn a boot set no longer whose kernel accepts the CNI's present programs.
+    """Forgive a failed boot set whose kernel accepts the CNI's current programs.
 
-    The next `Seen` arms it. Nothing changes while a trial is on, or if other programs cannot help.
+    The next `Seen` arms it. Nothing changes during a trial, or if other programs cannot help.
     """
     failed = next((c for c in trial.condemned if c.fingerprint == event.fingerprint), None)
-    # While it is not known what runs, the boot set itself may run.
+    # While the running boot set is unknown, it may be the failed one.
     is_at_rest = policy.armed and trial.phase in AT_REST and trial.running is not None
     if failed is None or not is_at_rest or not _helps(failed, event.programs):
         return Decision(trial=trial)
@@ -49,9 +49,9 @@ def _helps(failed: Condemned, programs: str) -> bool:
 
 
 def with_failure(trial: Trial, failed: Condemned) -> Trial:
-    """Add a failed boot set; `failed.programs` are those that its kernel refused this time.
+    """Add a failed boot set; `failed.programs` are the programs that its kernel refused this time.
 
-    If there are any, all with which it was tried before are remembered too.
+    If there are any, the programs of its earlier trials are remembered too.
     """
     before = next((c.programs for c in trial.cures if c.fingerprint == failed.fingerprint), ())
     programs = tuple(dict.fromkeys((*before, *failed.programs))) if failed.programs else ()

@@ -1,10 +1,11 @@
-"""Decides the course of a drill: a boot of the known-good that is made to fail on purpose, once.
+"""Decides the course of a drill: a single boot of the known-good that is made to fail on purpose.
 
-The host's own menu has another entry for the known-good than ours. The boot loader gets a one-shot
-for it, as for a trial, and the drill ends with the boot after it, whatever that is. A drill is no
-trial: the phase stays steady, nothing has failed, and the fleet has no say in it.
+The host's menu has its own entry for the known-good, in addition to ours. The boot loader gets a
+one-shot for that entry, as for a trial, and the drill ends with the following boot, whatever that
+loads. A drill is not a trial: the phase stays steady, no boot set is marked as failed, and the
+fleet is not asked.
 
-A boot without a network goes on: it is left by its verdict, as a candidate would be.
+A boot without a network keeps running until its verdict triggers a reboot, as a candidate would.
 """
 
 from dataclasses import replace
@@ -48,7 +49,7 @@ _UNIT: Final = "trialboot-drill.service"
 
 
 def why_no_drill(trial: Trial, event: DrillWanted, policy: Policy) -> str:
-    """Return why no drill can be made now; empty if one can."""
+    """Return why a drill cannot start now; empty if it can."""
     if not policy.armed:
         return "this host is not armed: its boot loader is its own (trialboot arm)"
     if trial.running is None or event.boot != trial.boot:
@@ -58,7 +59,7 @@ def why_no_drill(trial: Trial, event: DrillWanted, policy: Policy) -> str:
 
 
 def why_not_steady(phase: Phase, *, pinned: bool) -> str:
-    """Return why a host in this phase cannot make a drill; empty if it can."""
+    """Return why a host in this phase cannot run a drill; empty if it can."""
     if not pinned:
         return "there is no known-good yet to come back to: a boot set earns it by a sound verdict"
     if phase is not Phase.STEADY:
@@ -99,7 +100,7 @@ def why_not_call_off(trial: Trial, policy: Policy) -> str:
 
 
 def called_off(trial: Trial, event: DrillCalledOff, policy: Policy) -> Decision:
-    """Call a drill off on somebody's word. A boot without a network is left."""
+    """Call a drill off on request. If it has cut this boot off from the network, reboot."""
     if why_not_call_off(trial, policy):
         return Decision(trial=trial)
     if is_cut_off(trial):
@@ -115,7 +116,7 @@ def call_off(trial: Trial, at: Timestamp, why: str) -> Decision:
 
 
 def why_call_off(trial: Trial, wanted: Choice, good: BootSet) -> str:
-    """Return why the host's next boot is none for a drill any more; empty if it is."""
+    """Return why the host's next boot is no longer suitable for a drill; empty if it is."""
     if trial.hold:
         return "the operator holds all changes"
     if wanted.boot_set.fingerprint != good.fingerprint:
@@ -131,7 +132,7 @@ def seen(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> Decision:
     if drill is None or (drill.entry == wanted.entry and event.once is not None):
         return Decision(trial=trial)
     trial = replace(trial, drill=replace(drill, entry=wanted.entry))
-    # The known-good is checked by hash once more: the host is to come back to it.
+    # Check the known-good by hash once more, because the host must come back to it.
     return Decision(trial=trial, todo=(PinKnownGood(good), BootOnce(wanted.entry)))
 
 
@@ -142,7 +143,7 @@ def still_waits(drill: Drill, event: Booted) -> bool:
 
 
 def booted(trial: Trial, event: Booted, running: Choice) -> Decision:
-    """End a drill with the boot after it. The node is cordoned until that has proven itself."""
+    """End a drill in the boot after it. The node is cordoned until that boot is proven."""
     drill = trial.drill
     if drill is None or event.boot == drill.boot:
         return Decision(trial=trial)
@@ -176,7 +177,7 @@ def cut_off(trial: Trial, event: Booted, drill: Drill) -> Decision:
 
 
 def judged(trial: Trial, event: Judgement) -> Decision:
-    """Leave a boot without a network, whatever its verdict: it cannot stay."""
+    """Reboot out of a boot without a network, whatever its verdict."""
     drill = trial.drill
     if drill is None or drill.left:
         return Decision(trial=trial)
@@ -189,7 +190,7 @@ def judged(trial: Trial, event: Judgement) -> Decision:
 
 
 def damaged(trial: Trial, at: Timestamp, why: str) -> Decision:
-    """Repair the known-good, and leave a boot without a network then. It is the same boot set."""
+    """Repair the known-good, then reboot out of the drill's boot, which runs the same boot set."""
     left = _leave(trial, at, f"the known-good is damaged, and is being repaired: {why}")
     repair = (Repair(trial.known_good),) if trial.known_good else ()
     return replace(left, todo=(*repair, *left.todo))
@@ -225,7 +226,7 @@ def _told(event: Booted, drill: Drill, *, is_back: bool) -> str:
 
 
 def _after(failed_at: Timestamp, at: Timestamp) -> str:
-    """Return how long a host was away; empty if its clock has jumped."""
+    """Return the phrase that says how long the host was down; empty if its clock has jumped."""
     try:
         failed, back = (datetime.fromisoformat(t.replace("Z", "+00:00")) for t in (failed_at, at))
         seconds = (back - failed).total_seconds()
@@ -236,13 +237,13 @@ def _after(failed_at: Timestamp, at: Timestamp) -> str:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Order:
-    """The order to fail, on disk. A boot that follows it writes that down first."""
+    """The stored order to fail. A boot records that it obeys the order before it fails."""
 
     at: Timestamp
-    """As in `Drill`, to which it belongs."""
+    """`Drill.at` of the drill to which the order belongs."""
     boot: BootId
-    """As in `Drill`."""
+    """`Drill.boot` of that drill."""
     failed_at: Timestamp = NEVER
-    """When a boot has followed it; it is followed once."""
+    """When a boot obeyed the order. Only one boot does."""
     failed: BootId | None = None
-    """That boot."""
+    """The boot that obeyed it."""

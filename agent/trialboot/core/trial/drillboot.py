@@ -1,4 +1,4 @@
-"""Decides whether the boot that runs is the one that a drill makes fail."""
+"""Decides whether the running boot is the one that a drill must make fail."""
 
 from trialboot.core.bootset import BootSet
 from trialboot.core.commandline import plain_command_line
@@ -22,7 +22,7 @@ class Reset:
     watchdog_seconds: float | Unknown
     """RuntimeWatchdogSec of systemd; 0 is off."""
     remote_root: str | Unknown = ""
-    """What of the root lies on the network; empty if nothing does."""
+    """The part of the root file system that is on the network; empty if it is all local."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -41,7 +41,7 @@ class DrillBoot:
 
 
 def against_failure(failure: Failure, reset: Reset) -> tuple[str, ...]:
-    """Return why a boot that fails so would wait for somebody; empty if a reset ends it."""
+    """Return why this failure would leave the host waiting for a person; empty if it resets."""
     if failure is Failure.PANIC:
         return against_panic("running", reset.command_line)
     if failure is Failure.NETWORK:
@@ -50,14 +50,14 @@ def against_failure(failure: Failure, reset: Reset) -> tuple[str, ...]:
 
 
 def _against_lost_network(remote_root: str | Unknown) -> tuple[str, ...]:
-    """Return why a boot without a network could not go on."""
+    """Return why a boot could not continue without a network."""
     if isinstance(remote_root, Unknown):
         return (f"whether the root lies on the network is not known: {remote_root.why}",)
     return (f"the root lies on the network: {remote_root}",) if remote_root else ()
 
 
 def why_not_fail(now: DrillBoot) -> str:
-    """Return why this boot is not made to fail; empty if it is the drill's. In doubt it is not."""
+    """Return why this boot must not fail; empty only if it is certainly the drill's boot."""
     trial = now.trial
     if isinstance(trial, Unknown) or isinstance(now.kernel, Unknown):
         return "what runs is not known, or the record cannot be read"
@@ -80,7 +80,7 @@ def why_not_fail(now: DrillBoot) -> str:
 
 
 def _why_another_boot(kernel: Kernel, selected: str, drill: Drill, good: BootSet) -> str:
-    """Return why the running boot is not the one of the drill; empty if it is."""
+    """Return why the running boot is not the drill's boot; empty if it is."""
     if kernel.boot == drill.boot:
         return "this is the boot in which the drill was asked for"
     if is_own_start(kernel.command_line, selected) is not False:

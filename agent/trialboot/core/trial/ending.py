@@ -39,7 +39,7 @@ from trialboot.core.words import Outcome, Phase
 
 
 def judged(trial: Trial, event: Judgement, policy: Policy) -> Decision:
-    """Decide what follows from a verdict on the boot that runs."""
+    """Decide what follows from a verdict on the running boot."""
     if event.boot != trial.boot:
         return Decision(trial=trial)
     trial = replace(trial, judged=event.verdict)
@@ -60,7 +60,7 @@ def _judged_at_rest(trial: Trial, event: Judgement, policy: Policy) -> Decision:
     """Update the Node object. Without a trial no change is to blame, so there is no reboot."""
     match event.verdict.outcome:
         case Outcome.WORSE:
-            # Without `cordon_at_rest` this also ends a cordon from when it was set.
+            # Without `cordon_at_rest` this also lifts a cordon from when that option was on.
             cordons = policy.cordon_at_rest
             no = "no reboot" if cordons else "no reboot, and no cordon by verify.cordon_at_rest"
             words = f"no change to blame, so {no}: {first_reason(event.verdict)}"
@@ -76,7 +76,7 @@ def _sound_at_rest(trial: Trial, event: Judgement) -> Decision:
     running = trial.running
     pin: tuple[Action, ...] = ()
     # If a known-good is pinned, another boot set that the operator boots does not replace it. A
-    # host that cannot tell what it would boot is not held on what it runs.
+    # host whose wanted boot set is unknown is not pinned to the running one.
     if running and trial.phase is Phase.STEADY and not (trial.pinned or trial.next_unknown):
         pin = pin_actions(running)
         trial = replace(trial, known_good=running.boot_set, pinned=True, previous=None)
@@ -131,7 +131,7 @@ def bless(trial: Trial, at: Timestamp, why: str) -> Decision:
     words = f"{proven.boot_set.release} {why}"
     trial = with_story(trial, at, f"blessed: {words}")
     tell = tell_cluster(trial, at, "BootProven", words, notice="Normal")
-    # The spent one-shot is deleted last: after a power cut before that, its rest still leads to
+    # The spent one-shot is deleted last: after a power cut before that, its remains still lead to
     # the default.
     return Decision(trial=trial, todo=(*pin_actions(proven), ForgetOnce(spent=True), tell))
 
@@ -146,7 +146,7 @@ def _roll_back(trial: Trial, event: Judgement) -> Decision:
 
 
 def going_back(decision: Decision, good: BootSet, why: str) -> Decision:
-    """Add a reboot into the known-good, once the cluster is told and the way there checked."""
+    """Replace the actions by a rollback: update the Node, secure the known-good, then reboot."""
     desired_states = tuple(action for action in decision.todo if isinstance(action, Tell))
     reboot = Reboot(why, decision.trial.boot)
     return replace(decision, todo=(*desired_states, Secure(good), reboot))
@@ -199,9 +199,10 @@ def recovered(trial: Trial, at: Timestamp, good: BootSet, why: str) -> Decision:
 
 
 def strand(trial: Trial, at: Timestamp, why: str) -> Decision:
-    """Keep the node cordoned, and make no more reboots.
+    """Keep the node cordoned, and stop rebooting.
 
-    Our own one-shot went with the candidate. One that waits is that of who repairs this node.
+    Our own one-shot was deleted when the candidate failed. A pending one belongs to whoever is
+    repairing this node.
     """
     trial = with_story(replace(trial, phase=Phase.STRANDED), at, f"stranded: {why}")
     tell = tell_cluster(trial, at, "Stranded", why)
@@ -212,7 +213,7 @@ def strand(trial: Trial, at: Timestamp, why: str) -> Decision:
 
 
 def keep_failed(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
-    """Drop a pin that was not made: a boot set is kept first, so the boot loader is unchanged."""
+    """Drop a pin that was never set. `Keep` runs first, so the boot loader is unchanged."""
     if is_cut_off(trial):
         return drill.damaged(trial, event.at, event.why)
     if trial.drill:
@@ -234,9 +235,10 @@ def keep_failed(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
 
 
 def _candidate_not_kept(trial: Trial, event: KeepFailed) -> Decision:
-    """Withdraw an armed candidate; until a snapshot arms it again, it is one that is refused.
+    """Withdraw an armed candidate. It counts as refused until a snapshot arms it again.
 
-    For lack of room, none does so before there is more: each would hash and write for nothing.
+    If the vault had no space, no snapshot arms it until there is more, because each attempt would
+    hash and write in vain.
     """
     words = f"the change could not be kept, so it is not tried: {event.why}"
     rest = replace(trial, candidate=None)
@@ -269,7 +271,7 @@ def _lack(refused: Refused | None, event: KeepFailed) -> Lack | None:
 
 
 def _not_secured(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
-    """Go back to the known-good before this one: no reboot ends on damaged files."""
+    """Fall back to the previous known-good, because a reboot must not lead to damaged files."""
     good, before = trial.known_good, trial.previous
     words = f"the known-good {good.release if good else ''} is damaged: {event.why}"
     running = trial.running if event.boot == trial.boot else None
@@ -284,9 +286,9 @@ def _not_secured(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
 
 
 def boot_partition_full(trial: Trial, event: BootPartitionFull, policy: Policy) -> Decision:
-    """Give up the boot set before the known-good, unless a trial is on.
+    """Delete the previous known-good from the vault, unless a trial is under way.
 
-    A package run that fails for lack of room is worse than a known-good without a predecessor.
+    A package run that fails for lack of space is worse than a known-good without a predecessor.
     """
     before = trial.previous
     if not policy.armed or trial.phase not in AT_REST or before is None:

@@ -12,14 +12,14 @@ from trialboot.core.verify.verdict import Verdict
 NOT_LOOKED_AT: Final = Unknown("not looked at")
 
 PICKED: Final = "picked"
-"""Value of `Booted.instead`: somebody chose the known-good in the boot menu."""
+"""Value of `Booted.instead`: a person chose the known-good in the boot menu."""
 FALLBACK: Final = "fallback"
 """Value of `Booted.instead`: the boot loader could not load the candidate."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Booted:
-    """The machine runs this boot. Sent at each start of the daemon; only the first one counts."""
+    """The machine has booted. Sent at each start of the daemon, but counted once for each boot."""
 
     at: Timestamp
     boot: BootId
@@ -36,12 +36,12 @@ class Booted:
     unproven: str = ""
     """Why it is not certain that the candidate was started, although its one-shot is gone.
 
-    Empty if it is: the boot loader has cleared the one-shot on disk, or the boot has left a mark.
+    Empty if it is certain: the boot loader cleared the one-shot on disk, or the boot left a mark.
     """
     needed_by: str = ""
-    """What used the boot of the candidate, or ended its trial, for work of its own; or empty."""
+    """The other work that used the candidate's boot or ended its trial; or empty."""
     misled: str = ""
-    """Why the boot loader has not followed the menu that this host shows; empty if it has."""
+    """Evidence that the boot loader did not follow the menu that this host shows; or empty."""
     failed_at: Timestamp = NEVER
     """When the boot of the drill was made to fail; empty if it was not."""
     failed: BootId | None = None
@@ -57,7 +57,7 @@ class Seen:
     once: Choice | Unknown | None = NOT_LOOKED_AT
     """What the boot loader's one-shot boots; None if there is no one-shot."""
     clock_is_right: bool = True
-    """Whether `at` may end what has an end: after a start the clock may be years ahead."""
+    """Whether `at` can be trusted to expire a hold: after a boot the clock may be years ahead."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -66,7 +66,7 @@ class Judgement:
 
     boot: BootId
     at: Timestamp
-    """When the worker came to it."""
+    """When the worker reached the verdict."""
     verdict: Verdict
 
 
@@ -76,17 +76,17 @@ class KeepFailed:
 
     at: Timestamp
     boot: BootId
-    """The boot that runs. Its `Booted` event may follow later."""
+    """The running boot. Its `Booted` event may follow later."""
     why: str
     place: str = ""
     """A folder on the file system that had no room; empty if that was not the reason."""
     enough: int = 0
-    """With how many free bytes there it may be kept."""
+    """The free bytes needed there before keeping it is attempted again."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Cured:
-    """A rehearsal saw a failed boot set's kernel accept the programs that the CNI has now."""
+    """In a rehearsal, a failed boot set's kernel accepted the CNI's current programs."""
 
     at: Timestamp
     fingerprint: Fingerprint
@@ -143,7 +143,7 @@ class RolledBack:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Blessed:
-    """The operator answers for this boot."""
+    """The operator vouches for this boot."""
 
     at: Timestamp
     boot: BootId
@@ -161,7 +161,7 @@ class DrillWanted:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DrillCalledOff:
-    """The operator wants no drill any more, or the reboot for it was refused."""
+    """The operator has cancelled the drill, or the reboot for it was refused."""
 
     at: Timestamp
     why: str
@@ -169,7 +169,7 @@ class DrillCalledOff:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class UnknownForLong:
-    """For a day it was not known what the host itself would boot."""
+    """The wanted boot set has been unknown for a day."""
 
     at: Timestamp
     once: Choice | Unknown | None = NOT_LOOKED_AT
@@ -178,7 +178,7 @@ class UnknownForLong:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Damaged:
-    """The known-good is no longer whole on disk, for example after a package run."""
+    """The known-good is no longer intact on disk, for example after a package run."""
 
     at: Timestamp
     why: tuple[str, ...]
@@ -186,13 +186,13 @@ class Damaged:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BootPartitionFull:
-    """The next package run may fail because a kept boot set takes room on the boot partition."""
+    """The next package run may fail because a kept boot set uses space on the boot partition."""
 
     STORED_AS: ClassVar[str] = "Crowded"
 
     at: Timestamp
     fingerprint: Fingerprint
-    """The boot set that takes the room. The record may name another one by now."""
+    """The boot set that uses the space. The trial's `previous` may be another one by now."""
     why: str
 
 

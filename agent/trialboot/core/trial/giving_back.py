@@ -1,4 +1,4 @@
-"""Follows a boot loader on its way back to the host: until it is there, it counts as pinned."""
+"""Tracks the return of the boot loader to the host. It counts as pinned until `Unpin` succeeds."""
 
 from dataclasses import replace
 
@@ -8,7 +8,7 @@ from trialboot.core.trial.values import Decision, with_story
 
 
 def after(decision: Decision, done: int) -> Decision:
-    """Return what is left of a decision after its first actions were performed."""
+    """Return the remaining decision after its first `done` actions were performed."""
     performed, rest = decision.todo[:done], decision.todo[done:]
     trial = decision.trial
     if trial.pinned and any(isinstance(action, Unpin) for action in performed):
@@ -19,17 +19,17 @@ def after(decision: Decision, done: int) -> Decision:
 
 
 def not_given_back(decision: Decision, why: str) -> Decision:
-    """Return what is left of a decision whose `Unpin` has failed: all that is told says so.
+    """Return the remaining decision after its `Unpin` has failed, with messages that report this.
 
-    It is not tried again with this decision, which would hold up each verdict: as long as the
-    record says that the known-good is pinned, a later snapshot asks for it anew.
+    This decision does not retry `Unpin`, because that would block every verdict. A later snapshot
+    requests it again as long as the record says that the known-good is pinned.
     """
     trial = decision.trial
     place = next(i for i, action in enumerate(decision.todo) if isinstance(action, Unpin))
     rest = decision.todo[place + 1 :]
     good = trial.known_good.release if trial.known_good else "the known-good"
     words = f"the boot loader could not be given back, and {good} is still its default: {why}"
-    # An older version has written that it is not pinned any more, before it was so.
+    # An older version may have recorded the boot loader as unpinned before it was.
     trial = replace(trial, pinned=trial.known_good is not None)
     for desired in _desired_states(rest):
         if all(moment.text != words for moment in trial.story):
@@ -42,7 +42,7 @@ def _desired_states(todo: tuple[Action, ...]) -> tuple[DesiredState, ...]:
 
 
 def _saying(action: Action, words: str) -> Action:
-    """Return the same for the Node object with other words, and with an Event of its own."""
+    """Return a Node update with another message and new Event keys; other actions unchanged."""
     if not isinstance(action, Tell):
         return action
     notices = tuple(

@@ -1,7 +1,7 @@
 """Keeps the history of a node: one entry for each boot that was a trial or got a verdict.
 
-An entry is made from the trial as it is now, not from single moves. So one that could not be
-written, on a full disk or before a power cut, is made up for with the next event.
+An entry is derived from the current state of the trial, not from single moves. If it could not be
+written, because of a full disk or a power cut, the next event therefore makes up for it.
 """
 
 from collections.abc import Sequence
@@ -23,12 +23,12 @@ MOST_BOOTS: Final = 50
 MOST_VERDICTS: Final = 8
 MOST_MOMENTS: Final = 48
 MOST_REASONS: Final = 60
-"""Reasons, and lines of evidence, that are kept of one verdict."""
+"""The maximum number of reasons, and of lines of evidence, that are kept for one verdict."""
 MOST_CHANGES: Final = 40
 
 
 class End(Word):
-    """How a boot has ended, or how it stands. Disk and JSON have these names: never rename one."""
+    """How a boot ended, or its current state. Disk and JSON use these names: never rename one."""
 
     ON_TRIAL = "on trial"
     BLESSED = "blessed"
@@ -46,7 +46,7 @@ class End(Word):
 
 FAILED: Final = frozenset({End.CONDEMNED, End.STRANDED})
 _COMPARED_WITH_KNOWN_GOOD: Final = frozenset({End.ON_TRIAL, End.CONDEMNED})
-"""The ends of boots whose boot set is another one than the known-good."""
+"""The values of `End` for boots whose boot set differs from the known-good."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -56,13 +56,13 @@ class PastBoot:
     boot: BootId
     """NO_BOOT for a candidate that never came up."""
     at: Timestamp
-    """When its kernel started, or else the first that is known of it."""
+    """When its kernel started or, failing that, the earliest known time of this boot."""
     release: str
     end: End
     fingerprint: str = ""
-    """Of the boot set that it loaded; empty if that is not known."""
+    """The fingerprint of the boot set that it loaded; empty if that is not known."""
     seconds: float | None = None
-    """From power-on to the first verdict; None if there was none or it is not known."""
+    """Seconds from power-on to the first verdict; None if there was none, or if not known."""
     away: float | None = None
     """Seconds for which a trial has kept the node out of service, if that ended in this boot."""
     trial: bool = False
@@ -71,20 +71,20 @@ class PastBoot:
     changes: tuple[Change, ...] = ()
     """What the candidate changes, in rows, the most dangerous first."""
     more_changes: int = 0
-    """Rows that are not kept."""
+    """The number of rows that are not kept."""
     known_good: str = ""
     """The kernel release of the known-good at the time of the trial."""
     condemned_at: Timestamp = NEVER
     why: str = ""
-    """Why it has failed, if its verdict does not say it; or empty."""
+    """Why it failed, unless its verdict gives the reason; otherwise empty."""
     verdicts: tuple[Judgement, ...] = ()
-    """One for each time that the outcome has changed, without the checks that have passed."""
+    """One verdict for each change of the outcome, without the checks that passed."""
     story: tuple[Moment, ...] = ()
-    """The moments of this boot, and of a trial also those that led to it."""
+    """The story of this boot; for a trial, also the lines that led up to it."""
     version: str = ""
     """The version of trialboot."""
     drill: str = ""
-    """How the drill has ended that this boot came after; empty without one."""
+    """The result of the drill that preceded this boot; empty without one."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -106,14 +106,14 @@ History: TypeAlias = tuple[PastBoot, ...]
 
 
 def remember(history: History, trial: Trial, now: RunningBoot) -> History:
-    """Return the history with what an event has made of the trial. It knows the running boot."""
+    """Return the history, updated from a trial that has already seen the running boot."""
     for failed in trial.condemned:
         history = _with_failure(history, trial, failed, now)
     history = _with_running(history, trial, now)
     return tuple(_with_changes(past, now.outlook) for past in history)[-MOST_BOOTS:]
 
 
-# --- what has failed ----------------------------------------------------------------------------
+# --- failed boot sets ---------------------------------------------------------------------------
 
 
 def _with_failure(history: History, trial: Trial, failed: Condemned, now: RunningBoot) -> History:
@@ -124,7 +124,7 @@ def _with_failure(history: History, trial: Trial, failed: Condemned, now: Runnin
     ):
         return history
     if len(history) >= MOST_BOOTS and failed.at < history[1].at:
-        return history  # dropped for room; the first entry may be the boot that has told of it
+        return history  # already dropped; the first entry may be the boot that reported it
     boot = _boot_of(trial, failed)
     last = history[-1] if history else None
     if last and _is_boot_of(last, boot, failed):
@@ -139,7 +139,7 @@ def _boot_of(trial: Trial, failed: Condemned) -> BootId:
     if trial.running and trial.running.boot_set.fingerprint == failed.fingerprint:
         return trial.boot
     if not failed.reasons:
-        return NO_BOOT  # no verdict was found: another boot has told of it
+        return NO_BOOT  # there was no verdict: a later boot reported the failure
     return next((moment.boot for moment in trial.story if moment.at == failed.at), NO_BOOT)
 
 
@@ -177,7 +177,7 @@ def _failed_boot(trial: Trial, failed: Condemned, boot: BootId, version: str) ->
 
 
 def _with_running(history: History, trial: Trial, now: RunningBoot) -> History:
-    """Add the running boot once there is something to tell of it, and renew what is known."""
+    """Add the running boot once it is a trial or has a verdict, and update its entry."""
     running, on_trial = trial.running, _is_on_trial(trial)
     if running:
         history = tuple(_closed(past, trial.boot) for past in history)
@@ -210,7 +210,7 @@ def _drill(past: PastBoot, trial: Trial) -> str:
 
 
 def _is_on_trial(trial: Trial) -> bool:
-    """Return whether the running boot is a trial; the phase may be that of the boot before."""
+    """Return whether the running boot is a trial; the phase may date from the previous boot."""
     running, candidate = trial.running, trial.candidate
     if trial.phase is not Phase.TRIAL or running is None or candidate is None:
         return False
@@ -218,13 +218,13 @@ def _is_on_trial(trial: Trial) -> bool:
 
 
 def _closed(past: PastBoot, running: BootId) -> PastBoot:
-    """Return a boot that does not run any more as one that is over."""
+    """Mark an earlier boot that is still recorded as on trial as cut short."""
     is_open = past.end is End.ON_TRIAL and past.boot != running
     return replace(past, end=End.CUT_SHORT) if is_open else past
 
 
 def _verdicts(past: PastBoot, verdict: Verdict | None, at: Timestamp) -> tuple[Judgement, ...]:
-    """Add a verdict if its outcome is another one; of equal ones keep that with more reasons."""
+    """Add a verdict if the outcome has changed; otherwise keep the verdict with more reasons."""
     if verdict is None:
         return past.verdicts
     failing = (c for c in verdict.checks if c.answer is not CheckAnswer.PASS and not is_idle(c))
@@ -279,7 +279,7 @@ def _end_of_trial(past: PastBoot, trial: Trial) -> End:
 
 
 def _with_changes(past: PastBoot, outlook: Outlook | None) -> PastBoot:
-    """Add what a candidate changes, if that is what the host still wants to boot."""
+    """Add the changes of a candidate, if it is still the wanted boot set."""
     if outlook is None or past.changes or past.end not in _COMPARED_WITH_KNOWN_GOOD:
         return past
     wanted, rows = outlook.wanted, outlook.changes

@@ -1,4 +1,4 @@
-"""Decides when the operator's hold ends by itself."""
+"""Decides when the operator's hold expires."""
 
 from dataclasses import replace
 from typing import Final
@@ -7,25 +7,25 @@ from trialboot.core.timestamp import Timestamp, seconds_since
 from trialboot.core.trial.values import Hold, Trial, with_story
 
 LOOK_AGAIN: Final = 600.0
-"""Seconds until the next look at a clock that was not right."""
+"""Seconds until an untrusted clock is checked again."""
 
 
 def without_ended_hold(trial: Trial, at: Timestamp, *, clock_is_right: bool = True) -> Trial:
-    """End a hold whose time has come by a clock that is right; else return the trial as it is."""
+    """End an expired hold if the clock can be trusted; otherwise return the trial unchanged."""
     if trial.hold is None or not is_past(trial.hold, at) or not clock_is_right:
         return trial
     return with_story(replace(trial, hold=None), at, "the operator's hold has ended")
 
 
 def is_past(hold: Hold, now: Timestamp) -> bool:
-    """Return whether the clock is past the end of a hold. One without an end never is."""
+    """Return whether a hold has expired by the clock. A hold without an end never expires."""
     return bool(hold.until) and now >= hold.until
 
 
 def seconds_until_look(hold: Hold, now: Timestamp) -> float | None:
-    """Return after how many seconds a hold may have ended; None for one without an end.
+    """Return the seconds until a hold may have expired; None if it has no end.
 
-    One that is past its end and still there was held up by the clock.
+    If an expired hold is still there, the clock was not trusted.
     """
     if not hold.until:
         return None

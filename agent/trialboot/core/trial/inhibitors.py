@@ -1,4 +1,4 @@
-"""Decides whether a rollback waits for programs that have asked systemd-logind for no shutdown."""
+"""Decides whether a rollback waits for programs that hold a shutdown lock of systemd-logind."""
 
 import re
 from collections.abc import Sequence
@@ -8,13 +8,13 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.regex import regex
 
 PATIENCE: Final = 900.0
-"""Seconds for which a rollback waits for others than package and firmware updates."""
+"""The longest time that a rollback waits, in seconds, except for package and firmware updates."""
 _NEVER_CUT_OFF: Final = regex(
     r"(?:\S*/)?(?:lib)?(?:apt|dpkg|dnf|rpm|packagekit|zypp|fwupd)", re.IGNORECASE
 )
-"""How the names begin under which updates of packages and firmware take their locks.
+"""Matches the start of the names under which package and firmware updates take their locks.
 
-The name that systemd-inhibit(1) gives is a whole command line, in which more may look like them.
+Only the start counts, because systemd-inhibit(1) uses a whole command line as the name.
 """
 
 
@@ -28,9 +28,9 @@ class ShutdownLock:
 
 
 def why_wait(locks: Sequence[ShutdownLock], package_run: str, waited: float) -> str:
-    """Return who holds up a reboot that has waited for some seconds; empty if nobody does.
+    """Return what blocks a reboot that has waited for `waited` seconds; empty if nothing does.
 
-    An update of packages or firmware is never cut off: the host might not boot any more.
+    A package or firmware update is never interrupted, because the host might no longer boot.
     `package_run` is the name of the running package manager, or empty.
     """
     if package_run:

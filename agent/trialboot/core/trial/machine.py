@@ -1,26 +1,56 @@
-"""Decides what each event makes of a trial: `step`, and the table of legal moves between phases.
+"""The state machine of a trial: `step`, and the table of legal moves between phases.
 
-The law:
+`step(trial, event, policy)` is a pure function that returns a `Decision`: the new state, and the
+actions to perform. The daemon stores the decision first and performs the actions afterwards, so it
+can resume after a crash or a power cut. The terms are defined in docs/terminology.md.
 
-- The boot loader's default is the known-good from the moment a change is seen. So the boot loader
-  alone is enough to go back from a candidate that never comes up.
-- Only a candidate on trial is rolled back: without a change there is no reboot.
-- Every reboot ends on a kept boot set that was checked by hash just before. Where a candidate
-  cannot mount its files, the shutdown before has checked them.
-- A failed fingerprint is remembered and not armed again: one rollback for each candidate.
-  One whose kernel refused programs of the CNI is tried once more with others that it takes.
-- A boot set that a pre-check refuses is not tried, unless the operator allows this boot set.
+A change usually takes one of these paths (`LEGAL` lists every move):
+
+    steady -> armed -> trial -> steady                    the candidate becomes the known-good
+    steady -> armed -> trial -> condemned -> recovered    its verdict is worse: it is rolled back
+    steady -> armed ----------> condemned -> recovered    it never comes up
+
+`condemned` is the released name of "failed". If the known-good fails too, or is damaged and has no
+usable predecessor, the phase becomes `stranded`: the node stays cordoned and is not rebooted.
+
+Every decision must obey the following laws (see also tests/unit/core/trial/laws.py).
+
+Rollback:
+
+- The boot loader's default is the known-good from the moment a change is seen. If a candidate
+  never comes up, the boot loader alone is therefore enough to return to the known-good.
+- Only a candidate on trial is rolled back automatically. Without a change, a bad verdict causes no
+  reboot.
+- Every `Reboot` action leads to a kept boot set whose hashes were checked just before. If the
+  candidate cannot mount these files, the check at the previous shutdown counts.
+- Missing information leads neither to a blessing nor to a reboot. Exception: an unsure verdict
+  rolls back if the operator has set `verify.unsure` to `roll-back`.
+
+Which boot sets are tried:
+
+- The fingerprint of a failed boot set is remembered and not armed again, so each candidate causes
+  at most one rollback. Exception: if its kernel refused programs of the CNI, it is tried once more
+  when the CNI has other programs that this kernel accepts.
+- A boot set that fails a pre-check is not tried, unless the operator allows that boot set.
 - A boot set that the host cannot try at all is not tried, whatever the operator allows.
-- The choice of a human in the boot menu is respected: it starts no trial and fails nothing.
-- A candidate that was perhaps never started has not failed, nor one whose boot somebody needed.
-- What is not known leads neither to a blessing nor to a reboot.
-- In observe mode nothing is pinned, cordoned or rebooted.
-- A drill makes one boot fail, marks no boot set as failed, and ends with the boot after it.
 
-`step` only decides. Its decision is stored first and performed then. `booting` handles boots,
-`arming` what would boot next, `ending` verdicts and failures of the vault, `curing` a failed
-boot set that works with other programs of the CNI, `drill` a boot that is to fail, `requests` the
-operator's own words.
+What does not count as a failure:
+
+- A person's choice in the boot menu. It is respected, and starts no trial either.
+- A candidate that may never have been started, or whose boot was needed for other work, such as an
+  offline update.
+- A drill. It makes one boot fail on purpose, and ends with the boot after that one.
+
+In observe mode nothing is pinned, cordoned or rebooted.
+
+`step` handles `Damaged` itself, and passes every other event to one of these modules:
+
+- `booting`: the machine has booted.
+- `arming`: a snapshot shows what the host would boot next.
+- `ending`: a verdict has arrived, or the vault has failed or needs too much space.
+- `curing`: a failed boot set accepts the CNI's current programs.
+- `drill`: a drill is requested or called off.
+- `requests`: the operator's other commands.
 """
 
 from collections.abc import Mapping
@@ -83,7 +113,7 @@ LEGAL: Final[Mapping[tuple[Phase, Phase], str]] = MappingProxyType(
 
 
 class IllegalMoveError(AssertionError):
-    """A move that is not in the table: a bug in this package, never an operator's mistake."""
+    """A move that is not in `LEGAL`: a bug in this package, never an operator's mistake."""
 
 
 def step(trial: Trial, event: Event, policy: Policy) -> Decision:
@@ -139,7 +169,7 @@ def _checked(before: Trial, decision: Decision) -> Decision:
     cordon = desired_states[-1].cordoned if desired_states else after.cordon
     replaced = after.replaced if after.phase is Phase.ARMED and after.candidate else None
     alone = after.alone if needs_no_permission(after) else None
-    # What moves the phase, or gives the loader back, has set or taken back the one-shot.
+    # A decision that changes the phase or unpins has also replaced or deleted a drill's one-shot.
     keeps_drill = after.phase is Phase.STEADY and after.pinned
     after = replace(
         after,
@@ -152,7 +182,7 @@ def _checked(before: Trial, decision: Decision) -> Decision:
 
 
 def _damaged(trial: Trial, event: Damaged, policy: Policy) -> Decision:
-    """Repair the known-good, in any phase: every rollback ends on it."""
+    """Repair the known-good in any phase, because every rollback depends on it."""
     good = trial.known_good
     if not policy.armed or good is None or not trial.pinned or not event.why:
         return Decision(trial=trial)

@@ -1,12 +1,12 @@
-"""Concludes what became of a one-shot and of a default, from the marks of the boots since then.
+"""Infers what happened to a one-shot or a default from the marks that later boots have left.
 
-The boot that runs shows only how the last start ended. Each boot leaves a mark as soon as it can
-write, so a candidate that came up is known, whatever ended it; and each shutdown stores what the
-boot loader was to start.
+The running boot shows only how the last start ended. Each boot therefore leaves a mark as soon as
+it can write, so a candidate that came up is known, whatever ended it. Each shutdown records what
+the boot loader was set to start.
 
-It also stores what it saw behind a one-shot. A candidate's kernel may lack the module for the file
-system of the boot loader's files: then nobody can look at them, nor have changed them since, and a
-restart boots what was seen.
+A shutdown also records what would boot after the one-shot. A candidate's kernel may lack the
+module for the file system that holds the boot loader's files. In that case nothing can read them,
+but nothing can have changed them either, so a restart boots what the shutdown recorded.
 """
 
 from collections.abc import Collection, Sequence
@@ -23,7 +23,7 @@ from trialboot.core.timestamp import Timestamp
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Mark:
-    """What a boot was, written by itself before anything else could fail."""
+    """The record that a boot writes about itself before anything else can fail."""
 
     boot: BootId
     at: Timestamp
@@ -32,12 +32,12 @@ class Mark:
     selected: str = ""
     """The entry that systemd-boot says it has started; empty with other loaders."""
     needed_by: str = ""
-    """What the boot was for, if it was for other work: `an offline update`; or empty."""
+    """The other work that needed this boot, such as `an offline update`; or empty."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Foretold:
-    """What the boot loader was to start when the machine went down."""
+    """What the boot loader was set to start when the machine went down."""
 
     boot: BootId
     """The boot that ended."""
@@ -45,7 +45,7 @@ class Foretold:
     once: bool
     """It was a one-shot, and not the default."""
     missed: int = 0
-    """How many starts in a row before this one did not take the default, and nobody knows why."""
+    """How many consecutive earlier starts did not boot the default, for no known reason."""
     behind: Fingerprint | None = None
     """The known-good, if it boots after the one-shot; None if that was not certain."""
     partitions: tuple[str, ...] = ()
@@ -53,7 +53,7 @@ class Foretold:
 
 
 def parse_mark(text: str, boot: BootId, at: Timestamp) -> Mark | Unknown:
-    """Parse what packaging/boot/leave-mark has written; one without its last line is no mark."""
+    """Parse a mark written by packaging/boot/leave-mark. Without its last line it is invalid."""
     lines = text.split("\n")
     if lines[-2:] != ["end", ""]:
         return Unknown("the mark was cut short")
@@ -70,7 +70,7 @@ def parse_mark(text: str, boot: BootId, at: Timestamp) -> Mark | Unknown:
 
 
 def needed_by(marks: Sequence[Mark]) -> str:
-    """Return what used a boot since the last one-shot was set for other work; or empty."""
+    """Return the other work that has used a boot since the last one-shot was set; or empty."""
     return next((mark.needed_by for mark in marks if mark.needed_by), "")
 
 
@@ -95,10 +95,10 @@ def _is_known_good(mark: Mark) -> bool:
 
 
 def why_misled(foretold: Foretold, menu: Menu, command_line: str) -> str:
-    """Return how this boot shows that the boot loader follows another menu; empty if it does not.
+    """Return evidence from this boot that the boot loader follows another menu; or empty.
 
-    Somebody may have picked an entry, once. Nobody picks one that is not there, and no boot loader
-    leaves a one-shot where it has read it.
+    A single unexpected entry may be a person's choice. But nobody can pick an entry that is not in
+    the menu, and a boot loader always clears a one-shot that it has read.
     """
     if foretold.once:
         by_linux = menu.carrier is not None and menu.carrier.kind == KEXEC
@@ -120,7 +120,7 @@ def _why_not_default(foretold: Foretold, menu: Menu, command_line: str) -> str:
     """Return what has started instead of the known-good, unless somebody may have picked it."""
     runs = entries_of(menu, command_line)
     if isinstance(runs, Unknown):
-        # Of an entry that is there, somebody has edited the line at the console, or the file.
+        # If the entry exists, somebody edited its command line, at the console or in the file.
         is_there = _is_in(menu, command_line)
         return "" if is_there else f"the known-good was to boot, and {runs.why}"
     times = foretold.missed + 1
@@ -129,7 +129,7 @@ def _why_not_default(foretold: Foretold, menu: Menu, command_line: str) -> str:
 
 
 def _is_in(menu: Menu, command_line: str) -> bool:
-    """Return whether an entry of the menu starts the kernel that runs, with whatever arguments."""
+    """Return whether a menu entry starts the running kernel, with any arguments."""
     image = image_of(command_line)
     return any(image == entry.kernel or menu.booted == entry.id for entry in menu.entries)
 
@@ -139,9 +139,9 @@ def why_not_back(
 ) -> str:
     """Return why the last shutdown does not vouch for a restart into the known-good; or empty.
 
-    It does so once. `marked` are the boots with a mark, of which this one has to be the only one:
-    had a restart not led back, the next boot would find two. A disk that takes no mark takes no
-    record of the rollback either.
+    It vouches for one restart only. `marked` are the boots that left a mark, and this boot must be
+    the only one: if a restart did not lead to the known-good, the next boot finds two marks. A
+    disk that cannot store a mark cannot store the record of the rollback either.
     """
     if foretold is None or good is None or foretold.behind != good.fingerprint:
         return "the last shutdown has not seen that the known-good is the default"
@@ -151,7 +151,7 @@ def why_not_back(
 
 
 def missed_before(foretold: Foretold | None, ran: EntryId | None) -> int:
-    """Return how many starts in a row have missed the default, with the one of this boot."""
+    """Return how many consecutive starts have missed the default, including this one."""
     if foretold is None or ran is None or foretold.once or ran == foretold.entry:
         return 0
     return foretold.missed + 1

@@ -1,7 +1,7 @@
 """Decides whether a reboot is safe now, for people, scripts and reboot daemons such as kured.
 
-Where the known-good boots and the change stays behind, there is one reason against a reboot,
-whoever holds the change back: `reboot.why_held_back`.
+If the known-good would boot and leave the change waiting, that counts as one reason against a
+reboot, whatever holds the change back: see `reboot.why_held_back`.
 """
 
 from collections.abc import Iterator
@@ -29,12 +29,13 @@ def against_reboot(
     no_permission: str = "",
     armed: bool = False,
 ) -> tuple[str, ...]:
-    """Return the reasons against a reboot; empty if it is safe. Not knowing is a reason.
+    """Return the reasons against a reboot; empty if it is safe. Missing information is a reason.
 
-    `package_run` is the name of the running package manager, or empty. `unfinished`: a decision is
-    not performed yet. `stale`: something has changed since the outlook. `no_leave`: why the fleet
-    lets an armed candidate wait, so that a reboot would not try it; empty if it may be tried.
-    `armed`: the operator wants each change tried.
+    - `package_run`: the name of the running package manager, or empty.
+    - `unfinished`: a decision has not been fully performed yet.
+    - `stale`: something has changed since the outlook was taken.
+    - `no_permission`: why the fleet makes an armed candidate wait; empty if it may be tried.
+    - `armed`: the operator wants each change tried.
     """
     return (
         *_against_moment(package_run, unfinished=unfinished, stale=stale),
@@ -46,14 +47,14 @@ def against_reboot(
 
 
 def why_outdated(package_run: str, *, stale: bool) -> str:
-    """Return why an outlook does not have the latest change; empty if it has."""
+    """Return why an outlook may lack the latest change; empty if it is up to date."""
     if package_run:
         return f"a package run is under way ({package_run})"
     return NOT_LOOKED_AT if stale else ""
 
 
 def known_half_installed(outlook: Outlook | None, outdated: str) -> tuple[HalfInstalled, ...]:
-    """Return what is only half installed; an outlook that is `outdated` does not tell."""
+    """Return the half-installed packages; none if the outlook is missing or `outdated`."""
     return () if outlook is None or outdated else half_installed(outlook.condition)
 
 
@@ -86,7 +87,7 @@ def _against_phase(trial: Trial) -> Iterator[str]:
 
 
 def _against_first_boot(trial: Trial, outlook: Outlook | None) -> Iterator[str]:
-    """Yield that a reboot would be no trial, while this boot is about to become the known-good."""
+    """Yield a reason while the first known-good awaits its verdict: a reboot starts no trial."""
     is_judged_soon = trial.running is not None and trial.judged is None
     if trial.known_good is None and is_judged_soon and outlook and outlook.changes:
         yield "no boot set is proven here yet, so that a reboot would be no trial: ask in a minute"
@@ -98,7 +99,7 @@ def _against_next_boot(trial: Trial, outlook: Outlook | None, no_permission: str
         return
     held_back = why_held_back(trial, outlook, no_permission=no_permission)
     if held_back and not isinstance(outlook.next_entry, Unknown):
-        if trial.phase in AT_REST:  # else the phase says why
+        if trial.phase in AT_REST:  # otherwise `_against_phase` gives the reason
             yield held_back
     elif isinstance(outlook.wanted, Unknown):
         yield f"what the next boot loads is not known: {outlook.wanted.why}"
@@ -109,7 +110,7 @@ def _against_next_boot(trial: Trial, outlook: Outlook | None, no_permission: str
             yield from _against_condemned(trial, outlook.wanted)
     yield from (f"the known-good is not whole: {why}" for why in outlook.damage)
     if not isinstance(outlook.changes, Unknown):
-        # Something else than the wanted boot set may boot.
+        # Something other than the wanted boot set may boot.
         dangers = (row for row in outlook.changes if row.risk is Risk.DANGER)
         yield from (
             f"{row.subject}: {row.after}: {row.why}" for row in dangers if row.area is Area.LOADER
@@ -117,7 +118,7 @@ def _against_next_boot(trial: Trial, outlook: Outlook | None, no_permission: str
 
 
 def _against_condemned(trial: Trial, wanted: Choice) -> Iterator[str]:
-    """Return that a boot set failed here, if nothing keeps the host from booting it again."""
+    """Yield a reason if the wanted boot set failed here. Without a pin it would boot again."""
     for failed in trial.condemned:
         if failed.fingerprint == wanted.boot_set.fingerprint:
             yield f"the next boot loads {failed.release}, which failed its trial: {failed.why}"

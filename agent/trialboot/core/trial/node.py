@@ -1,6 +1,6 @@
-"""Defines the desired state: what the Node object of this node should say in the cluster.
+"""Defines the desired state of this node's Node object in the cluster.
 
-It is no list of requests: the worker updates the object until it says all of this.
+It is not a queue of requests: the worker updates the object until it matches.
 """
 
 from dataclasses import replace
@@ -19,7 +19,7 @@ class Notice:
 
     key: str
     kind: str
-    """`Normal` or `Warning`, as core/v1 Event.type has it."""
+    """`Normal` or `Warning`, as in core/v1 Event.type."""
     reason: str
     message: str
     at: Timestamp
@@ -42,15 +42,15 @@ class DesiredState:
     at: Timestamp
     notices: tuple[Notice, ...] = ()
     since: Timestamp = NEVER
-    """Since when the node is to be cordoned; empty if it is not."""
+    """When the cordon was first desired; empty if none is."""
 
 
 def following(before: DesiredState | None, desired: DesiredState) -> DesiredState:
-    """Return a desired state with its Events, and the time since when the node is to be cordoned.
+    """Return a desired state with its Events, and with the time at which its cordon began.
 
-    This time names the cordon. It stays the same through other reasons and reboots, until the node
-    is to be uncordoned or another trial begins: who takes the cordon off for good does so for all
-    of this time.
+    This time identifies the cordon. It stays the same across new reasons and reboots, until the
+    node is to be uncordoned or another trial begins. If somebody removes the cordon for good, it
+    stays off for this whole period.
     """
     desired = replace(desired, notices=_news(before, desired))
     if not desired.cordoned:
@@ -60,9 +60,9 @@ def following(before: DesiredState | None, desired: DesiredState) -> DesiredStat
 
 
 def _news(before: DesiredState | None, desired: DesiredState) -> tuple[Notice, ...]:
-    """Return the Events of a desired state: each verdict says the same again, and is no news.
+    """Return the Events of a desired state. A repeated verdict creates no new Event.
 
-    What comes back later in the same boot is: a network may get worse once a month.
+    A reason that returns later in the same boot does: a network may get worse once a month.
     """
     if before and (before.boot, before.reason) == (desired.boot, desired.reason):
         known = tuple(notice for notice in before.notices if notice.reason == desired.reason)
@@ -72,5 +72,5 @@ def _news(before: DesiredState | None, desired: DesiredState) -> tuple[Notice, .
 
 
 def began(desired: DesiredState) -> Timestamp:
-    """Return since when the node is to be cordoned; records of older releases do not say it."""
+    """Return when the cordon was first desired. Records of older releases lack `since`."""
     return desired.since or desired.at

@@ -1,4 +1,4 @@
-"""Defines an event of a trial as the operator's programs get it, and its document."""
+"""Defines the notification that the operator's programs receive, and its JSON document."""
 
 from typing import Any, Final
 
@@ -14,7 +14,7 @@ FORMAT: Final = 1
 
 
 class NotifiedEvent(Word):
-    """The words by which programs know the events: never rename one."""
+    """The event names that programs receive: never rename one."""
 
     TRIAL_BEGAN = "trial-began"
     TRIAL_UNSURE = "trial-unsure"
@@ -25,14 +25,14 @@ class NotifiedEvent(Word):
     RECOVERED = "recovered"
     NETWORK_WORSE = "network-worse"
     RESOLVED = "resolved"
-    """Something bad was told that no other event has ended."""
+    """A problem that was reported is over, and no other event says so."""
     TEST = "test"
-    """Nothing has happened: the operator tries the programs."""
+    """Nothing has happened: the operator is testing the programs."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Notification:
-    """One event, as each program gets it."""
+    """One event, as each program receives it."""
 
     event: NotifiedEvent
     text: str
@@ -40,7 +40,7 @@ class Notification:
     at: Timestamp
     boot: str
     kernel: str = ""
-    """Release of the kernel that runs; empty if that is not known."""
+    """Release of the running kernel; empty if that is not known."""
     candidate: str = ""
     """Release of the candidate; empty without one."""
     reasons: tuple[str, ...] = ()
@@ -57,12 +57,12 @@ class Delivery:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Known:
-    """What the events follow from: the trial, and what the known-good has lost on disk."""
+    """The state from which events are derived: the trial, and any damage to the known-good."""
 
     trial: Trial
     damage: tuple[str, ...] = ()
     alarmed: bool = False
-    """Something bad was told, and not yet that all is well again."""
+    """A problem was reported, and its end has not been reported yet."""
 
 
 def is_open(decision: Decision) -> bool:
@@ -76,7 +76,7 @@ def line_of(notification: Notification, host: str) -> str:
 
 
 def document_of(notification: Notification, host: str) -> dict[str, Any]:
-    """Return the document that a program reads; what is not known is None."""
+    """Return the document that a program reads. Unknown values are None."""
     return {
         "format": FORMAT,
         "event": str(notification.event),

@@ -1,4 +1,4 @@
-"""Defines the outlook on the next boot that the daemon decides by."""
+"""Defines the outlook: the summary of the next boot on which the daemon bases its decisions."""
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, EntryId, Unknown
@@ -25,7 +25,7 @@ class Outlook:
     once_pending: bool
     """The boot loader has a one-shot, or the armed candidate waits for permission."""
     changes: tuple[Change, ...] | Unknown
-    """From the known-good to `wanted`. Without a known-good: from what runs."""
+    """The changes from the known-good to `wanted`; without a known-good, from what runs."""
     sentence: str
     protection: Protection | Unknown
     evidence: tuple[str, ...] = ()
@@ -44,29 +44,29 @@ class Outlook:
     needed_by: str = ""
     misled: str = ""
     damage: tuple[str, ...] = ()
-    """How the pinned known-good is damaged; empty if it is whole, or none is pinned."""
+    """How the pinned known-good is damaged; empty if it is intact, or none is pinned."""
     crowded: BootPartitionFull | None = None
-    """The boot set before the known-good takes the room that the next package run needs."""
+    """Set if the previous known-good uses space that the next package run needs."""
     packages: tuple[PackageChange, ...] | Unknown = ()
     """Changes of the package database since the list that the daemon accepted last."""
     condition: Condition = WHOLE
-    """Whether the package databases are whole."""
+    """Whether the package databases are intact."""
     not_seen: tuple[str, ...] = ()
-    """What could not be read and might show more changes: a sentence each."""
+    """What could not be read and might reveal more changes, one sentence each."""
     parts: tuple[str, ...] = ()
-    """What `wanted` changes, as other nodes know it; empty if nothing, or if that is not known."""
+    """What `wanted` changes, as named in the fleet; empty if nothing, or if that is not known."""
     like: str = ""
-    """The cohort of this node: see `core.fleet.board.Candidate`."""
+    """The cohort of this node: see `core.candidate.Candidate`."""
     rehearsed: str = ""
     """What a rehearsal of `wanted` has shown, in one sentence; empty without one."""
     unrehearsed: bool = False
-    """The kernel of `wanted` is to be asked in a rehearsal."""
+    """A rehearsal of the kernel of `wanted` is due."""
     taken_with: str = ""
-    """`Manifest.seen` of the CNI's programs that a rehearsal saw the kernel of `wanted` accept."""
+    """`Manifest.seen` of the CNI programs that the kernel of `wanted` accepted in a rehearsal."""
 
 
 def booted_of(outlook: Outlook) -> Booted:
-    """Return what an outlook tells of the boot that runs."""
+    """Return the `Booted` event for the running boot, from an outlook."""
     return Booted(
         at=outlook.taken_at,
         boot=outlook.boot,

@@ -9,11 +9,11 @@ from trialboot.core.words import Outcome
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PastTrial:
-    """A trial, or another boot that is asked for, with the boots around it."""
+    """A trial, or another boot that the user asks about, with the boots around it."""
 
     boot: PastBoot
     before: PastBoot | None = None
-    """The last boot that is known from before it."""
+    """The last known boot before it."""
     after: tuple[PastBoot, ...] = ()
     """The boots after a failure, up to the one that has proven its network."""
 
@@ -30,9 +30,9 @@ class PastTrial:
 
 
 def last_trial(history: History) -> int:
-    """Return the place of the last trial that failed; else of the last one, else of the last boot.
+    """Return the index of the last failed trial, or else of the last trial or the last boot.
 
-    The history is not empty.
+    The history must not be empty.
     """
     places = range(len(history) - 1, -1, -1)
     failed = (place for place in places if history[place].end in FAILED)
@@ -41,7 +41,7 @@ def last_trial(history: History) -> int:
 
 
 def trial_at(history: History, place: int) -> PastTrial:
-    """Return the trial that the boot at this place of the history belongs to."""
+    """Return the trial to which the boot at this index of the history belongs."""
     if history[place].end in {End.RECOVERED, End.STRANDED}:
         place = _failure_before(history, place)
     boot = history[place]
@@ -50,7 +50,7 @@ def trial_at(history: History, place: int) -> PastTrial:
 
 
 def _failure_before(history: History, place: int) -> int:
-    """Return the place of the failed boot that a rollback came from, if it is known."""
+    """Return the index of the failed boot that caused a rollback; `place` if it is not known."""
     for earlier in range(place, -1, -1):
         if history[earlier].condemned_at:
             return earlier
@@ -110,5 +110,5 @@ def _failure(told: PastTrial, node: str) -> str:
         return f"{head}, and {back} fails too: the node needs a human"
     if last and last.end is End.RECOVERED:
         return f"{head}, and the node went back by itself to {back}, which has proven its network"
-    goes = "goes" if boot.boot else "went"  # another boot has told that this one never came up
+    goes = "goes" if boot.boot else "went"  # a later boot reported that this one never came up
     return f"{head}, and the node {goes} back to {back}"

@@ -1,7 +1,7 @@
 """Answers what a reboot would do now: which boot set it loads, and whether that is what runs.
 
-Not only the trial decides that: somebody's one-shot boots first, and a host that has lost the
-record of its known-good still boots it.
+The trial alone does not decide this: somebody else's one-shot boots first, and a host that has
+lost the record of its known-good still boots it.
 """
 
 from collections.abc import Mapping
@@ -24,9 +24,9 @@ _PHASES: Final[Mapping[Phase, str]] = MappingProxyType(
 
 
 def why_held_back(trial: Trial, outlook: Outlook | None, *, no_permission: str = "") -> str:
-    """Return why the next boot is the known-good, not what this host itself wants; else empty.
+    """Return why the next boot is the known-good instead of the wanted boot set; or empty.
 
-    `no_leave` is why the fleet lets an armed candidate wait; empty if it may be tried.
+    `no_permission` is why the fleet makes an armed candidate wait; empty if it may be tried.
     """
     good = trial.known_good
     if outlook is None or good is None or not trial.pinned:
@@ -40,7 +40,7 @@ def why_held_back(trial: Trial, outlook: Outlook | None, *, no_permission: str =
 
 
 def _why_armed_waits(trial: Trial, outlook: Outlook, no_permission: str) -> str:
-    """Return why the fleet lets a change wait; what was seen last may not be the armed one yet."""
+    """Return why the fleet makes a change wait. The wanted boot set may not be armed yet."""
     wanted, candidate = outlook.wanted, trial.candidate
     if isinstance(wanted, Unknown) or candidate is None or not no_permission:
         return no_permission
@@ -49,7 +49,7 @@ def _why_armed_waits(trial: Trial, outlook: Outlook, no_permission: str) -> str:
 
 
 def _why_not_tried(trial: Trial, outlook: Outlook, good: BootSet) -> str:
-    """Return why nothing is armed, although this host wants another boot set; else empty."""
+    """Return why nothing is armed, although this host wants another boot set; or empty."""
     if isinstance(outlook.wanted, Unknown):
         return "what this host itself would boot is not known"
     if outlook.changes == () or outlook.wanted.boot_set.fingerprint == good.fingerprint:
@@ -68,11 +68,11 @@ def _why_not_tried(trial: Trial, outlook: Outlook, good: BootSet) -> str:
 def boots_another(
     trial: Trial, outlook: Outlook | None, *, no_permission: str = ""
 ) -> bool | None:
-    """Return whether the next boot loads something else than what runs; None if not known."""
+    """Return whether the next boot loads a different boot set than this one; None if not known."""
     if outlook is None:
         return None
     if trial.report_only and outlook.next_entry == KNOWN_GOOD:
-        # Which boot set that is was in the record that is lost: it is known only if it runs.
+        # Only the lost record named the known-good, so the answer is known only if it runs now.
         running = outlook.running
         return False if isinstance(running, Choice) and running.entry == KNOWN_GOOD else None
     good, is_back = trial.known_good, trial.pinned and outlook.changes == ()

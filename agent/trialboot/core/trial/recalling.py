@@ -1,4 +1,4 @@
-"""Decides what still counts of a decision that an older release could not read."""
+"""Decides how much to restore of a decision that an older release could not read."""
 
 from dataclasses import replace
 
@@ -14,17 +14,17 @@ from trialboot.core.trial.values import (
 
 
 def only_reports(trial: Trial) -> bool:
-    """Return whether a record stands in for one that could not be read, and says nothing else."""
+    """Return whether a record is only a placeholder for one that could not be read."""
     return bool(trial.report_only) and trial.known_good is None
 
 
 def recalled(older: Decision, at: Timestamp, boot: BootId) -> Decision:
-    """Return what counts of a decision that was set aside; `boot` is the boot that runs.
+    """Return the valid part of a decision that was set aside; `boot` is the running boot.
 
-    In the boot of that decision all of it does: only reports were made since. After another boot
-    nobody knows how a trial went, so it is neither proven nor failed: the next snapshot arms
-    the change anew. What the host has learned before that stays: the known-good, what has
-    failed, and the operator's hold.
+    In the boot in which it was made, all of it is valid, because trialboot has only reported
+    since. After another boot the result of a trial is unknown, so the candidate is neither proven
+    nor failed, and the next snapshot arms the change again. The known-good, the failed boot sets
+    and the operator's hold are always restored.
     """
     if older.trial.boot == boot:
         return older

@@ -1,7 +1,7 @@
-"""Decides what the operator's own words make of a trial.
+"""Decides how the operator's commands change a trial.
 
-They are retry, allow, hold, release, go-alone, roll-back and bless. If `why_not` has a reason, the
-event changes nothing.
+The commands are retry, allow, hold, release, go-alone, roll-back and bless. If `why_not` returns a
+reason, the event changes nothing.
 """
 
 from dataclasses import replace
@@ -44,7 +44,7 @@ _UNKNOWN = "what runs is not known yet: try again in a moment"
 
 
 def why_not(trial: Trial, event: Event, policy: Policy) -> str:
-    """Return why an operator's request cannot be followed now; empty if it can."""
+    """Return why an operator's request cannot be carried out now; empty if it can."""
     if isinstance(event, DrillWanted):
         return why_no_drill(trial, event, policy)
     if isinstance(event, DrillCalledOff):
@@ -59,7 +59,7 @@ def why_not(trial: Trial, event: Event, policy: Policy) -> str:
 
 
 def _why_not_this_boot(trial: Trial, event: RolledBack | Blessed) -> str:
-    """Return why what runs can be neither left nor blessed now; empty if it can."""
+    """Return why the running boot cannot be rolled back or blessed now; empty if it can."""
     if trial.running is None or event.boot != trial.boot:
         return _UNKNOWN
     if is_cut_off(trial):
@@ -70,7 +70,7 @@ def _why_not_this_boot(trial: Trial, event: RolledBack | Blessed) -> str:
 
 
 def retried(trial: Trial, event: Retried) -> Decision:
-    """Forgive what has failed, if anything has, and what the fleet was told of."""
+    """Forgive all failed boot sets, and withdraw the failures reported to the fleet."""
     waits = trial.phase in {Phase.RECOVERED, Phase.STRANDED}
     trial = replace(trial, forgiven_at=event.at)
     if not (waits or trial.condemned or trial.report_only or trial.loses_once):
@@ -99,9 +99,10 @@ def allowed(trial: Trial, event: Allowed) -> Decision:
 
 
 def held(trial: Trial, event: Held, policy: Policy) -> Decision:
-    """Try no change until the operator releases it, or until a time; a running trial goes on.
+    """Try no change until the hold is released or expires. A running trial continues.
 
-    The next snapshot withdraws an armed candidate: only that knows whose one-shot is set.
+    The next snapshot withdraws an armed candidate, because only a snapshot shows whose one-shot is
+    set.
     """
     if why_not(trial, event, policy):
         return Decision(trial=trial)
@@ -122,7 +123,7 @@ def released(trial: Trial, event: Released) -> Decision:
 
 
 def went_alone(trial: Trial, event: GoesAlone, policy: Policy) -> Decision:
-    """Record that the armed candidate, and no other, needs no permission of the fleet."""
+    """Record that the armed candidate, and no other, needs no permission from the fleet."""
     if why_not(trial, event, policy) or trial.candidate is None:
         return Decision(trial=trial)
     boot_set = trial.candidate.boot_set
@@ -137,7 +138,7 @@ def went_alone(trial: Trial, event: GoesAlone, policy: Policy) -> Decision:
 
 
 def rolled_back(trial: Trial, event: RolledBack, policy: Policy) -> Decision:
-    """Condemn what runs, and reboot into the known-good, or into the one before it."""
+    """Mark the running boot set as failed, and reboot into the known-good or its predecessor."""
     running, target = trial.running, _target(trial)
     if why_not(trial, event, policy) or running is None or target is None:
         return Decision(trial=trial)
@@ -179,7 +180,7 @@ def _why_not_bless(trial: Trial) -> str:
 
 
 def blessed(trial: Trial, event: Blessed, policy: Policy) -> Decision:
-    """Make what runs the known-good on the operator's word, whatever the verdict."""
+    """Make the running boot set the known-good at the operator's request, whatever the verdict."""
     running = trial.running
     if why_not(trial, event, policy) or running is None:
         return Decision(trial=trial)
@@ -196,7 +197,7 @@ def _has_nothing_to_bless(trial: Trial, running: Choice) -> bool:
 
 
 def _replaced(trial: Trial, at: Timestamp, running: Choice, words: str) -> Decision:
-    """Make what runs the known-good although no trial of it is on: picked, or booted by hand."""
+    """Bless the running boot set without a trial, after it was picked or booted by hand."""
     fingerprint, release = running.boot_set.fingerprint, running.boot_set.release
     before = trial.previous if is_known_good(trial, running) else trial.known_good
     trial = replace(

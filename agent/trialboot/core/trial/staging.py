@@ -1,7 +1,7 @@
 """Decides whether kexec starts the candidate at a shutdown, or the reboot is an ordinary one.
 
-In doubt it is an ordinary one. That boots the known-good, the boot loader's default, and the
-one-shot stays pending.
+When in doubt, the reboot is ordinary: it boots the known-good, which is the boot loader's default,
+and the one-shot stays pending.
 """
 
 from trialboot.core.dataclass import dataclass

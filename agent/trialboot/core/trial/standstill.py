@@ -1,12 +1,13 @@
 """Decides whether to reboot out of a trial that gets no verdict, because the boot is stuck.
 
-In emergency and rescue mode, and if the start of the system never ends, trialbootd does not run.
-Without a verdict the host would wait for a human for ever. A plain reboot is enough to leave: the
-boot loader's default is the known-good, and nothing is written. On the known-good, `booting`
-counts the candidate as failed, because the record still says that a trial is on.
+trialbootd does not run in emergency or rescue mode, or if the system never finishes starting.
+Without a verdict the host would wait for a person forever. A plain reboot is enough, and nothing
+has to be written, because the boot loader's default is the known-good. There, `booting` counts the
+candidate as failed, because the record still shows a trial under way.
 
-In doubt the host stays. At most one such reboot follows for each candidate: it ends on the
-known-good, and neither the known-good is left nor any other entry, because a human picked it.
+When in doubt, the host is not rebooted. Each candidate causes at most one such reboot, because it
+leads to the known-good. The host is never rebooted out of the known-good, nor out of another
+entry, which a person must have picked.
 """
 
 from typing import Final
@@ -24,13 +25,13 @@ from trialboot.core.words import Phase
 _SHELL_WORDS: Final = frozenset(
     {"emergency", "rescue", "single", "-b", "-s", "s", "S", "1", "rd.break", "rd.emergency"}
 )
-"""Words by which a human asks for a shell (systemd(1), kernel-command-line(7))."""
+"""Kernel arguments that request a shell (systemd(1), kernel-command-line(7))."""
 _UNIT: Final = "systemd.unit="
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Standstill:
-    """The facts that decide whether a boot is left without a verdict."""
+    """The facts that decide whether to reboot out of a boot that has no verdict."""
 
     armed: bool | Unknown
     """The operator's mode."""
@@ -43,17 +44,17 @@ class Standstill:
     judged_here: bool
     """trialbootd runs: it judges this boot itself."""
     came_up: bool | Unknown
-    """The system had started completely: somebody has left it for this mode."""
+    """The system had finished starting, so somebody switched to this mode on purpose."""
     by_kexec: bool | Unknown
     """This boot was started by kexec, and not by us as a trial."""
     password_asked: bool
     """The boot asks for a password: it waits for a human by design."""
     at_work: str | Unknown = ""
-    """What a reset would cut off, as `read_work` returns it; empty if nothing."""
+    """The work that a reset would interrupt, as `read_work` returns it; empty if there is none."""
     out_of_reach: str | None = None
     """Why a restart may not boot the known-good, if the boot loader's files are not mounted.
 
-    Empty if it does all the same; None if they are there.
+    Empty if it boots the known-good anyway; None if the files are mounted.
     """
 
 
@@ -91,17 +92,17 @@ def _why_intended(now: Standstill, trial: Trial) -> str:
 
 
 def _shell_word(command_line: str, good: BootSet | None) -> str:
-    """Return the word by which a human asks for a shell, unless the known-good has it too."""
+    """Return the kernel argument that requests a shell, unless the known-good has it too."""
     usual = good.command_line.split() if good else []
     typed = [word for word in command_line.split() if word not in usual]
     return next((word for word in typed if word in _SHELL_WORDS or word.startswith(_UNIT)), "")
 
 
 def _why_other_entry(menu: Menu | Unknown, kernel: Kernel, trial: Trial) -> str:
-    """Return which entry runs instead of the candidate, because somebody picked it; or empty.
+    """Return which entry somebody picked instead of the candidate; or empty.
 
     The candidate is recognised by its entry, even if its files have changed since it was armed. If
-    the menu was rebuilt meanwhile, release and command line are still those that were armed.
+    the menu was rebuilt meanwhile, it is recognised by the armed release and command line.
     """
     armed = [choice for choice in (trial.candidate, trial.replaced) if choice]
     running = (kernel.release, plain_command_line(kernel.command_line))

@@ -1,4 +1,4 @@
-"""Decides which events the operator's programs are told of, and in which words."""
+"""Decides which events are sent to the operator's programs, and with which text."""
 
 from collections.abc import Iterable
 from typing import Final, TypeAlias
@@ -31,7 +31,7 @@ _Told: TypeAlias = tuple[str, tuple[str, ...]] | None
 
 
 def notifications(before: Known, after: Known, at: Timestamp) -> tuple[Notification, ...]:
-    """Return the events that lie between two states, in the order in which they happened."""
+    """Return the events between two states, in the order in which they happened."""
     told = {
         NotifiedEvent.TRIAL_BEGAN: _begun(before.trial, after.trial),
         NotifiedEvent.TRIAL_UNSURE: _unsure(before.trial, after.trial),
@@ -62,7 +62,7 @@ def notifications(before: Known, after: Known, at: Timestamp) -> tuple[Notificat
 
 
 def is_alarmed(before: Known, after: Known, told: Iterable[Notification]) -> bool:
-    """Return whether the end of something bad is still to be told, after these events."""
+    """Return whether a reported problem is still unresolved after these events."""
     return any(each.event in _BAD for each in told) or (before.alarmed and not _is_well(after))
 
 
@@ -113,7 +113,7 @@ def _damaged(before: Known, after: Known) -> _Told:
         Phase.CONDEMNED,
     }
     if is_rollback and _has_other_known_good(before.trial, after.trial):
-        words = after.trial.story[-1].text  # it was found damaged, and the one before is taken
+        words = after.trial.story[-1].text  # it was found damaged, and its predecessor is used
         return words, (words,)
     return None
 
@@ -142,7 +142,7 @@ def _worse(before: Trial, after: Trial) -> _Told:
 
 
 def _resolved(before: Known, after: Known) -> _Told:
-    """Return the event that ends what has no end of its own, such as a worse network."""
+    """Return the event that closes a problem with no closing event, such as a worse network."""
     if not before.alarmed or not _is_well(after):
         return None
     whole = f", and {_known_good(after.trial)} is kept whole" if after.trial.pinned else ""

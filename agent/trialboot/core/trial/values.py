@@ -1,4 +1,4 @@
-"""Defines the record of a trial, what is decided from it, and questions about both."""
+"""Defines the stored state of a trial, the decision that changes it, and queries on both."""
 
 from collections.abc import Mapping
 from dataclasses import replace
@@ -18,7 +18,7 @@ from trialboot.core.words import Phase
 MOST_MOMENTS: Final = 24
 MOST_ALLOWED: Final = 8
 MOST_CURES: Final = 8
-"""Boot sets whose cure is remembered, and cures of one boot set until the operator's «retry»."""
+"""The limit on remembered cures, and on cures of one boot set until the operator's «retry»."""
 NO_BOOT: Final = BootId("")
 
 
@@ -34,7 +34,7 @@ class Policy:
     """False in observe mode: nothing is pinned, cordoned or rebooted."""
     unsure_rolls_back: bool = False
     cordon_at_rest: bool = False
-    """A worse verdict also cordons the node when no trial runs. It never reboots it then."""
+    """A worse verdict cordons the node even when no trial runs. It never causes a reboot then."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,19 +62,19 @@ class Condemned:
     reasons: tuple[str, ...] = ()
     """All reasons and evidence of the verdict; empty if the candidate never came up."""
     programs: tuple[str, ...] = ()
-    """The CNI's programs, by `Manifest.seen`, with which it was tried and that its kernel refused.
+    """The sets of CNI programs (`Manifest.seen`) that its kernel refused in a trial.
 
-    Empty if it has failed for another reason: then no other programs cure it.
+    Empty if it failed for another reason, in which case other programs cannot cure it.
     """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Cure:
-    """A boot set that counts as failed no longer, because its kernel takes other programs now."""
+    """A boot set that no longer counts as failed: its kernel accepts the CNI's new programs."""
 
     fingerprint: Fingerprint
     programs: tuple[str, ...]
-    """All programs with which it was tried or is to be tried, as in `Condemned`."""
+    """All sets of programs with which it was or will be tried, as in `Condemned`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -92,14 +92,14 @@ class Refused:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Lack:
-    """A candidate for which there was no room. Until there is, it is not armed again."""
+    """A candidate that did not fit in the vault. It is not armed again until there is space."""
 
     fingerprint: Fingerprint
     why: str
     place: str
     """A folder on the file system that is full."""
     enough: int
-    """With how many free bytes there it may be kept."""
+    """The free bytes needed there before keeping it is attempted again."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -109,7 +109,7 @@ class Hold:
     at: Timestamp
     why: str
     until: Timestamp = NEVER
-    """When it ends by itself; empty: never."""
+    """When it expires; empty if it never does."""
 
 
 class Failure(Word):
@@ -120,17 +120,17 @@ class Failure(Word):
     HANG = "hang"
     """All processes stop, and the hardware watchdog resets the machine."""
     NETWORK = "network"
-    """The network cards lose their drivers, and the verdict has to lead back."""
+    """The network cards lose their drivers, and the verdict must trigger the reboot."""
 
     @property
     def words(self) -> str:
-        """The failure as sentences name it, after «a»."""
+        """The name of the failure in messages, to follow «a»."""
         return "lost network" if self is Failure.NETWORK else str(self)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Drill:
-    """The known-good is booted by the host's own entry, to fail there on purpose, once."""
+    """A single boot of the known-good, through the host's own entry, that fails on purpose."""
 
     failure: Failure
     at: Timestamp
@@ -139,19 +139,19 @@ class Drill:
     entry: EntryId | None = None
     """The menu entry that is booted once; None until a snapshot has named it."""
     cut_off: BootId | None = None
-    """The boot that runs without a network, until the next one ends the drill."""
+    """The boot that runs without a network. The next boot ends the drill."""
     left: str = ""
-    """The verdict for which that boot was left; empty if it was not."""
+    """The verdict that triggered the reboot out of that boot; empty if there was none."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Drilled:
-    """How the last drill has ended."""
+    """The result of the last drill."""
 
     failure: Failure
     at: Timestamp
     boot: BootId
-    """The boot that came after it."""
+    """The boot that followed the drill."""
     survived: bool
     """The host failed, and came back by itself to the known-good."""
     text: str
@@ -168,7 +168,7 @@ class Moment:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Trial:
-    """All that is remembered of a trial, and of the boot sets before it."""
+    """The stored state of a trial, and of the boot sets before it."""
 
     phase: Phase = Phase.STEADY
     known_good: BootSet | None = None
@@ -180,18 +180,18 @@ class Trial:
     """The last desired state for the Node object was to cordon it."""
     candidate: Choice | None = None
     replaced: Choice | None = None
-    """What was armed before the candidate. After a power cut it may still have been booted."""
+    """The previously armed candidate. After a power cut it may still have been booted."""
     boot: BootId = NO_BOOT
     """The boot of the last `Booted` event."""
     running: Choice | None = None
     """What this boot loaded; None while that is not known."""
     condemned: tuple[Condemned, ...] = ()
     forgiven_at: Timestamp = NEVER
-    """When the operator last said «retry»: what the fleet was told until then is taken back."""
+    """When the operator last ran «retry». Failures reported to the fleet before are withdrawn."""
     forgiven: tuple[Condemned, ...] = ()
     """Boot sets that have failed here, and may be tried again."""
     cures: tuple[Cure, ...] = ()
-    """The last boot sets that get one more trial, or had it and did not fail."""
+    """The most recent boot sets that get one more trial, or had it and did not fail."""
     refused: Refused | None = None
     """The wanted boot set, if it is not tried."""
     allowed: tuple[Fingerprint, ...] = ()
@@ -205,30 +205,30 @@ class Trial:
     alone: Fingerprint | None = None
     """The armed candidate that a reboot may try without the fleet's permission."""
     next_unknown: str = ""
-    """Why it is not known what the host itself would boot; empty if it is, and in observe mode."""
+    """Why the wanted boot set is unknown; empty if it is known, and in observe mode."""
     drill: Drill | None = None
-    """The drill that waits for its boot, or runs. The phase is steady: a drill is no trial."""
+    """The pending or running drill. The phase stays steady, because a drill is not a trial."""
     drilled: Drilled | None = None
     once_lost: bool = False
-    """The last one-shot was gone, and nothing showed that it was booted: it is set once more."""
+    """The last one-shot vanished with no evidence that it was booted, and is set once more."""
     loses_once: str = ""
-    """Why nothing is booted once here: one-shots were lost twice. Until «retry»."""
+    """Why this host gets no more one-shots until «retry»: two in a row were lost."""
     misled: str = ""
-    """Why this boot shows that the boot loader reads another menu; empty if it does not."""
+    """Evidence from this boot that the boot loader reads another menu; empty without any."""
     lack: Lack | None = None
-    """The last candidate that could not be kept for lack of room; None once one is armed."""
+    """The last candidate that did not fit in the vault; None once a candidate is armed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Decision:
-    """The new state of a trial and the actions to perform. It is stored before they are."""
+    """The new state of a trial and the actions to perform. It is stored before they run."""
 
     trial: Trial
     todo: tuple[Action, ...] = ()
 
 
 def is_cut_off(trial: Trial) -> bool:
-    """Return whether this boot has no network, for a drill."""
+    """Return whether a drill has cut this boot off from the network."""
     return trial.drill is not None and trial.drill.cut_off == trial.boot
 
 
@@ -249,13 +249,13 @@ def is_same_choice(one: Choice, other: Choice) -> bool:
 
 
 def is_ours(trial: Trial, once: Choice) -> bool:
-    """Return whether a one-shot boots what is armed, or what was armed before."""
+    """Return whether a one-shot boots the armed candidate, or the one that it replaced."""
     armed = (trial.candidate, trial.replaced) if trial.phase is Phase.ARMED else ()
     return any(choice is not None and is_same_choice(once, choice) for choice in armed)
 
 
 def needs_no_permission(trial: Trial) -> bool:
-    """Return whether the armed candidate needs no permission, by the operator's word."""
+    """Return whether the operator has exempted the armed candidate from the fleet's permission."""
     candidate = trial.candidate if trial.phase is Phase.ARMED else None
     return candidate is not None and trial.alone == candidate.boot_set.fingerprint
 
@@ -271,7 +271,7 @@ def standing_objections(trial: Trial, wanted: Choice) -> tuple[str, ...]:
 
 
 def obstacles_to(trial: Trial, wanted: Choice) -> tuple[str, ...]:
-    """Return why this host cannot try a boot set: what its own boots have shown comes first."""
+    """Return why this host cannot try a boot set, with evidence from its own boots first."""
     seen = (trial.misled, trial.loses_once) if trial.pinned else ()
     return (*(why for why in seen if why), *wanted.obstacles)
 
@@ -282,7 +282,7 @@ def against_trial(trial: Trial, wanted: Choice) -> tuple[str, ...]:
 
 
 def without_candidate(trial: Trial) -> Trial:
-    """Return the trial in phase steady: nothing is armed any more."""
+    """Return the trial in phase steady, with nothing armed."""
     return replace(trial, phase=Phase.STEADY, candidate=None)
 
 
@@ -316,8 +316,10 @@ NODE_STATES: Final[Mapping[str, tuple[bool, str, str]]] = MappingProxyType(
         "NetworkWorse": (False, "False", "Warning"),
     }
 )
-"""What the Node object says for each reason: is it cordoned, the condition `BootProven`, and the
-type of an Event, or empty for none."""
+"""The Node object's state for each reason: (cordoned, status of `BootProven`, Event type).
+
+An empty type means that no Event is created.
+"""
 
 
 def tell_cluster(
@@ -332,7 +334,7 @@ def tell_cluster(
     """Return the action that updates the Node object; `cordon` and `notice` add to its state."""
     cordoned, condition, kind = NODE_STATES[reason]
     kind = notice or kind
-    # One Event for each boot and reason: with the same key a repeated request changes nothing.
+    # One Event for each boot and reason: the key makes a repeated request idempotent.
     key = f"{trial.boot[:8]}-{reason.lower()}"
     notices = (Notice(key=key, kind=kind, reason=reason, message=message, at=at),) if kind else ()
     return Tell(
