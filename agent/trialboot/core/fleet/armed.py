@@ -1,4 +1,4 @@
-"""Tells which candidate is armed on this node, and whether its fleet lets a reboot try it."""
+"""Determines which candidate is armed on this node, and whether the fleet lets a reboot try it."""
 
 from trialboot.core.facts import Unknown
 from trialboot.core.fleet.board import Asked, Candidate, Membership, Waiting
@@ -15,12 +15,12 @@ def armed_candidate(decision: Decision) -> Choice | None:
 
 
 def candidate_of(outlook: Outlook) -> Candidate | None:
-    """Return `Outlook.wanted` as other nodes know it; None if nothing changes, or if not known."""
+    """Return `Outlook.wanted` as named in the fleet; None if nothing changes, or if not known."""
     return Candidate(parts=outlook.parts, like=outlook.like) if outlook.parts else None
 
 
 def armed_since(trial: Trial) -> Timestamp:
-    """Return when the candidate was armed, or the earliest time that its story still has."""
+    """Return when the candidate was armed or, failing that, the oldest time in the story."""
     if trial.candidate is None or not trial.story:
         return NEVER
     digits = shown(trial.candidate.boot_set.fingerprint)
@@ -33,9 +33,9 @@ def still_waits(
 ) -> bool:
     """Return whether the armed candidate waits for a reboot with permission.
 
-    It also does if its record is lost, as long as this node asks others and never had permission
-    for it: then no reboot can have tried it, and it must not fail for that. Nor can one have
-    if the record is damaged: it is deleted when the boot loader gets the one-shot.
+    It also waits if the `Waiting` record is lost, provided that this node asks the fleet and never
+    had permission for it: no reboot can have tried it, so it must not count as failed. The same
+    holds if the record is damaged, because it is deleted when the boot loader gets the one-shot.
     """
     if trial.phase is not Phase.ARMED or trial.candidate is None:
         return False
@@ -53,7 +53,7 @@ def armed(trial: Trial) -> Choice | None:
 def why_no_permission(trial: Trial, asked: Asked | None, *, seen: bool) -> str:
     """Return why a reboot would not try the armed candidate; empty if it would, or none is armed.
 
-    `seen`: this node knows a board, so that no answer is a no.
+    `seen` means that this node has seen a board, so a missing answer counts as a refusal.
     """
     candidate = armed(trial)
     if candidate is None or not seen or needs_no_permission(trial):

@@ -1,7 +1,7 @@
-"""Defines what the nodes of a fleet tell one another, and what this node remembers of it.
+"""Defines what the nodes of a fleet report to one another, and what this node remembers of it.
 
-All that the fleet knows is one ConfigMap, the board: settings, and an entry for each node that
-tries a candidate or has a result.
+The fleet's whole state is one ConfigMap, the board. It holds settings, and an entry for each node
+that tries a candidate or has a result.
 """
 
 from __future__ import annotations  # Python 3.10 resolves no name in quotes within tuple[...]
@@ -18,11 +18,11 @@ from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.words import Answer, Said
 
 ENOUGH: Final = 16
-"""So many successes let all others go at once, without an entry of their own."""
+"""The number of successes after which all other nodes may proceed at once, without an entry."""
 
 
 class Gate(Word):
-    """What the operator wants of the whole fleet."""
+    """The operator's switch for the whole fleet."""
 
     ASKS = "asks"
     OPEN = "open"
@@ -30,12 +30,12 @@ class Gate(Word):
 
 
 ANY: Final = Candidate(parts=(), like="")
-"""What an entry is about that names no part: it may be any candidate, of any node."""
+"""The candidate of an entry that names no parts. It matches any candidate of any node."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Entry:
-    """What one node says of a candidate, and what it has said before."""
+    """One node's report on a candidate, with its earlier reports."""
 
     node: str
     said: Said
@@ -44,15 +44,18 @@ class Entry:
     candidate: Candidate
     why: str = ""
     boot_set: str = ""
-    """The first digits of the fingerprint that the candidate has on that node, and on no other."""
+    """The first digits of the candidate's fingerprint, which is specific to that node."""
     unless: tuple[str, ...] = ()
-    """Of bad news: they are not about who changes all of these parts, as that node does now."""
+    """For a failure: it does not apply to a candidate that changes all of these parts.
+
+    The candidate that is now armed on that node does so.
+    """
     earlier: tuple[Entry, ...] = ()
-    """What the node has said of other candidates, and what still holds."""
+    """The node's reports on other candidates that are still valid."""
 
     @property
     def all(self) -> tuple[Entry, ...]:
-        """All that the node says, one by one."""
+        """All reports of the node as a flat tuple."""
         return (replace(self, earlier=()), *self.earlier)
 
 
@@ -61,42 +64,42 @@ class Rules:
     """The operator's settings on the board."""
 
     gate: Gate | Unknown = Gate.ASKS
-    """Nobody goes while it is not known."""
+    """While the gate is unknown, no node gets permission."""
     soak: float = 1800.0
     """Seconds for which a fresh success still counts as trying."""
     failures: int = 1
-    """So many failures stop what `ENOUGH` nodes have proven; one stops anything else."""
+    """The number of failures that stop a change proven by `ENOUGH` nodes. One stops any other."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Board:
-    """All that the fleet knows."""
+    """The fleet's whole state."""
 
     rules: Rules
     entries: tuple[Entry, ...]
     version: str
-    """The `resourceVersion` that was read: a write names it, and fails if another came first."""
+    """The `resourceVersion` that was read. A write names it, and fails if it is outdated."""
     unread: tuple[str, ...] = ()
-    """What could not be read and was taken in the careful way: a sentence each."""
+    """One sentence for each value that could not be read and was interpreted conservatively."""
     size: int = 0
-    """Bytes of all values together: a ConfigMap has room for 1 MiB."""
+    """The total size of all values, in bytes. A ConfigMap holds at most 1 MiB."""
 
     def entry_of(self, node: str) -> Entry | None:
-        """Return what a node says; None if it says nothing."""
+        """Return a node's entry; None if it has none."""
         return next((entry for entry in self.entries if entry.node == node), None)
 
     def with_entry(self, node: str, entry: Entry | None) -> Board:
-        """Return the board as it is once a node has written its entry, or removed it."""
+        """Return the board as it will be once a node has written or removed its entry."""
         others = tuple(each for each in self.entries if each.node != node)
         return replace(self, entries=(*others, entry) if entry else others)
 
     def said_by(self, node: str) -> tuple[Entry, ...]:
-        """Return all that a node says, one by one."""
+        """Return all reports of a node as a flat tuple."""
         entry = self.entry_of(node)
         return entry.all if entry else ()
 
     def said_by_others(self, node: str) -> tuple[Entry, ...]:
-        """Return all that other nodes say, one by one."""
+        """Return all reports of the other nodes as a flat tuple."""
         return tuple(said for e in self.entries if e.node != node for said in e.all)
 
 
@@ -109,7 +112,7 @@ class Permission:
     answer: Answer
     why: str
     claims: bool = False
-    """This node has to write its own `trying` before it may go."""
+    """This node must write its own `trying` entry before it may proceed."""
 
     @property
     def is_given(self) -> bool:
@@ -122,7 +125,7 @@ class Permission:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Claim:
-    """The candidate for which this node had permission last: what it has to report on."""
+    """The last candidate for which this node had permission. It must report the result."""
 
     fingerprint: Fingerprint
     candidate: Candidate
@@ -131,14 +134,14 @@ class Claim:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Membership:
-    """What a node remembers of its fleet over reboots."""
+    """What a node remembers of its fleet across reboots."""
 
     seen: bool = False
-    """The board was there when it was looked at last. From then on no answer is a no."""
+    """The board existed at the last poll. From then on, a missing answer counts as a refusal."""
     looked_at: Timestamp = NEVER
     claim: Claim | None = None
     has_policies: bool | None = None
-    """Whether the API server can keep a node from writing for others; None if it was not asked."""
+    """Whether the API server can stop a node from writing others' entries; None if not asked."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -158,7 +161,7 @@ class Asked:
     at: Timestamp
     permission: Permission
     fingerprint: Fingerprint | None = None
-    """The candidate that was asked for; None if nothing waits."""
+    """The candidate for which permission was requested; None if nothing waits."""
     candidate: Candidate | None = None
     entries: tuple[Entry, ...] = ()
-    """What the fleet says of this candidate."""
+    """The fleet's reports on this candidate."""

@@ -1,7 +1,8 @@
 """Decides whether a node may try its candidate now.
 
-The rule: of each thing that a candidate changes, as many nodes try it at once as have proven it;
-one where nobody has; all once `ENOUGH` nodes of the same cohort have. A failure stops the others.
+The rule applies to each part that a candidate changes: as many nodes may try it at once as have
+proven it, and one node if none has. Once `ENOUGH` nodes of the same cohort have proven the
+candidate, all may. A failure stops the other nodes.
 """
 
 from collections.abc import Iterable, Sequence
@@ -13,7 +14,7 @@ from trialboot.core.timestamp import NEVER, Timestamp, seconds_since
 from trialboot.core.words import Answer, Said
 
 NEXT_LASTS: Final = 48 * 3600.0
-"""Seconds after which nobody waits any more for a node that called for its reboot."""
+"""Seconds after which the fleet stops waiting for a node that has requested its reboot."""
 
 
 def ask(  # noqa: PLR0911  a table: the first row that fits is the answer
@@ -28,9 +29,10 @@ def ask(  # noqa: PLR0911  a table: the first row that fits is the answer
 ) -> Permission:
     """Answer whether a node may try its candidate, with the reason.
 
-    `late`: it follows others by so many seconds. If nobody has proven the same in that time after
-    `since`, when the candidate was armed here, it does not wait for them any longer.
-    `calls`: it asks whether to call for a reboot, and lets nodes go first that did so before.
+    - `late`: the node follows others with this delay, in seconds. If no success is old enough when
+      that time has passed after `since`, it stops waiting for one.
+    - `since`: when the candidate was armed on this node.
+    - `calls`: the node asks whether to request a reboot, and yields to nodes that did so earlier.
     """
     if permission := _answer_of_gate(board.rules.gate):
         return permission
@@ -63,7 +65,7 @@ def ask(  # noqa: PLR0911  a table: the first row that fits is the answer
 def overruled(permission: Permission) -> Permission:
     """Return the answer for a node that the operator lets go alone: permission in any case.
 
-    Where others said no, they learn that this node tries it.
+    If the fleet had refused, the node still reports that it is trying the candidate.
     """
     if permission.is_given:
         return permission
@@ -72,13 +74,13 @@ def overruled(permission: Permission) -> Permission:
 
 
 def is_proven_enough(board: Board, node: str, candidate: Candidate, now: Timestamp) -> bool:
-    """Return whether so many nodes like this one have proven a candidate that all may go."""
+    """Return whether enough nodes of this cohort have proven a candidate for all to proceed."""
     successes = successes_of(board, node, candidate, now)
     return count_nodes(p for p in successes if p.candidate.like == candidate.like) >= ENOUGH
 
 
 def successes_of(board: Board, node: str, candidate: Candidate, now: Timestamp) -> list[Entry]:
-    """Return what others say who have proven all that a candidate changes, for the soak."""
+    """Return other nodes' successes that cover all parts of a candidate and outlasted the soak."""
     return [
         entry
         for entry in board.said_by_others(node)
@@ -87,12 +89,12 @@ def successes_of(board: Board, node: str, candidate: Candidate, now: Timestamp) 
 
 
 def said_of(board: Board, parts: Sequence[str]) -> tuple[Entry, ...]:
-    """Return all that any node says of these parts, one by one."""
+    """Return the reports of all nodes on these parts as a flat tuple."""
     return tuple(said for e in board.entries for said in e.all if concerns(said, parts))
 
 
 def count_nodes(entries: Iterable[Entry]) -> int:
-    """Return how many nodes say this: one may have tried the same part more than once."""
+    """Return the number of distinct nodes: one may have tried the same part more than once."""
     return len({entry.node for entry in entries})
 
 
@@ -126,14 +128,14 @@ def concerns(entry: Entry, parts: Sequence[str]) -> bool:
 
 
 def _is_alike(entry: Entry, candidate: Candidate) -> bool:
-    """Return whether bad news of a node is also for a candidate's; without a cohort it is."""
+    """Return whether an entry is from the candidate's cohort, or names no cohort."""
     return entry.candidate.like in {"", candidate.like}
 
 
 def _holds_back(entry: Entry, candidate: Candidate, proven: Sequence[Entry]) -> bool:
-    """Return whether an entry is a failure that counts here.
+    """Return whether an entry is a failure that blocks this candidate.
 
-    A success of a node like this one outweighs what another cohort says, and each rehearsal.
+    A success in this node's cohort outweighs a failure in another cohort, and any rehearsal.
     """
     if entry.unless and {*entry.unless} <= {*candidate.parts}:
         return False
@@ -143,7 +145,7 @@ def _holds_back(entry: Entry, candidate: Candidate, proven: Sequence[Entry]) -> 
 
 
 def is_settled(entry: Entry, rules: Rules, now: Timestamp) -> bool:
-    """Return whether an entry is a success that has lasted."""
+    """Return whether an entry is a success that has outlasted the soak."""
     return entry.said is Said.SOUND and seconds_since(entry.at, now) >= rules.soak
 
 
@@ -162,7 +164,7 @@ def _is_busy(entry: Entry, board: Board, now: Timestamp, *, calls: bool) -> bool
 def _first_of(
     busy: Sequence[Entry], settled: Sequence[Entry], candidate: Candidate, proven: Sequence[Entry]
 ) -> Entry | None:
-    """Return a node that goes before this one; None if it is this one's turn."""
+    """Return the entry of a node that goes first; None if it is this node's turn."""
     if not proven:
         alike = (entry for entry in busy if _is_alike(entry, candidate))
         if first := next(alike, None):

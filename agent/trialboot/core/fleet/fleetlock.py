@@ -1,6 +1,6 @@
-"""Speaks FleetLock, the protocol of Zincati: what is asked of a lock server, and what it answers.
+"""Defines the requests and parses the answers of FleetLock, the protocol of Zincati.
 
-A node asks for a slot before it reboots, and gives it back when it is well again.
+A node asks for a slot before it reboots, and releases it when it is healthy again.
 """
 
 import hmac
@@ -24,7 +24,7 @@ _PORTS: Final = {"https": 443, "http": 80}
 _GROUP: Final = regex(r"[a-zA-Z0-9.-]+")
 _MACHINE_ID: Final = regex(r"[0-9a-f]{32}")
 _ZINCATI: Final = bytes.fromhex("de35106b6ec24688b63afddaa156679b")
-"""Zincati's application id. Ours would make two holders of one host that has both."""
+"""Zincati's application id. With our own, a host that runs both would count as two holders."""
 _OK: Final = 200
 _MOST_WORDS: Final = 200
 
@@ -34,15 +34,15 @@ class LockServer:
     """Where a FleetLock server answers."""
 
     is_secure: bool
-    """HTTPS; without it anybody on the way can give permission."""
+    """HTTPS is used. Without it, anybody on the network path can grant permission."""
     address: str
     port: int
     path: str = ""
-    """What stands before `/v1/...`, without a slash at its end."""
+    """The prefix before `/v1/...`, without a trailing slash."""
 
 
 def parse_lock_server(url: str) -> LockServer:
-    """Parse the base URL of a FleetLock server. Raises `ValueError` with the right form."""
+    """Parse the base URL of a FleetLock server. Raises `ValueError` that names the right form."""
     if not url.isascii() or not url.isprintable() or " " in url:
         raise ValueError("a URL has neither blanks nor letters beyond ASCII")
     if "@" in url:
@@ -50,7 +50,7 @@ def parse_lock_server(url: str) -> LockServer:
     try:
         parts = urlsplit(url)
         address, port = parts.hostname, parts.port
-        (address or "").encode("idna")  # what a resolver refuses: an empty or a long label
+        (address or "").encode("idna")  # rejects what a resolver would: an empty or long label
     except ValueError as error:
         raise ValueError(f"{url!r} is no URL: {error}") from None
     if parts.scheme not in _PORTS or not address or port == 0:
@@ -73,7 +73,8 @@ def is_group(name: str) -> bool:
 def node_id(machine_id: str) -> str | Unknown:
     """Return the id by which Zincati names the host with this `/etc/machine-id`.
 
-    It is the one of `systemd-id128 machine-id --app-specific=`, so the machine id stays secret.
+    It equals the output of `systemd-id128 machine-id --app-specific=`, so the machine id stays
+    secret.
     """
     text = machine_id.strip()
     if not _MACHINE_ID.fullmatch(text):
@@ -85,12 +86,12 @@ def node_id(machine_id: str) -> str | Unknown:
 
 
 def request_body(group: str, node: str) -> bytes:
-    """Return the body of each request: who asks."""
+    """Return the body of each request, which identifies the client."""
     return json.dumps({"client_params": {"id": node, "group": group}}).encode()
 
 
 def parse_permission(status: int, raw: bytes) -> Permission:
-    """Parse the answer to the question before a reboot. Only 200 is a yes."""
+    """Parse the answer to a pre-reboot request. Only 200 grants permission."""
     if status == _OK:
         return Permission(answer=Answer.GO, why="the FleetLock server gave this node a slot")
     if words := _parse_refusal(raw):
@@ -99,18 +100,18 @@ def parse_permission(status: int, raw: bytes) -> Permission:
 
 
 def why_kept(status: int, raw: bytes) -> str:
-    """Return why a server did not take a slot back; empty if it did, or this node had none."""
+    """Return why a server did not release a slot; empty if it did, or this node had none."""
     return "" if status == _OK else _parse_refusal(raw) or _strange(status)
 
 
 def _strange(status: int) -> str:
-    """Return what to tell of an answer without words. A redirection is not followed."""
+    """Describe an answer that has no message. A redirect is not followed."""
     is_elsewhere = 300 <= status < 400  # noqa: PLR2004  the class 3xx of HTTP
     return f"it answers {status}{', go elsewhere' if is_elsewhere else ''}"
 
 
 def _parse_refusal(raw: bytes) -> str:
-    """Return the server's own words, in one line; empty if this is no answer of the protocol."""
+    """Return the server's message as one line; empty if this is not a FleetLock answer."""
     try:
         answer: Any = json.loads(raw)
     except (ValueError, RecursionError):

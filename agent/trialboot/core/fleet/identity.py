@@ -1,7 +1,7 @@
-"""Names a candidate and a node by what is the same on all hosts with the same packages.
+"""Identifies a candidate and a node by values that are equal on all hosts with the same packages.
 
-A fingerprint is not: it covers the initrd and the modules that each host builds itself, and the
-UUID of its root.
+A fingerprint is unsuitable, because it covers the initrd and the modules that each host builds
+itself, and the UUID of its root file system.
 """
 
 import hashlib
@@ -18,9 +18,9 @@ from trialboot.core.verify.contract import CniPromise, Contract
 from trialboot.core.words import SHOWN_DIGITS
 
 MOST_OF_A_KIND: Final = 12
-"""More parts of one kind than these become one, with a digest over all."""
+"""The maximum number of parts of one kind. More are merged into one part with a digest."""
 ROOM: Final[Mapping[str, int]] = {"kernel": 300, "firmware": 1200, "module": 600, "argument": 600}
-"""Bytes in an entry for each kind of part. Longer ones become one too."""
+"""The bytes that each kind of part may use in an entry. Parts that need more are merged too."""
 
 _FIRMWARE: Final = frozenset({Kind.FIRMWARE_USED, Kind.FIRMWARE_NOT_KNOWN})
 _FOREIGN: Final = ("updates/", "extra/", "weak-updates/")
@@ -39,8 +39,9 @@ def parts_of(
 ) -> tuple[str, ...]:
     """Return what a boot set changes, sorted; empty only if it is the same as `before`.
 
-    Both need their `build`; `rows` are the changes between them. `packages` are all that are
-    installed: where only files differ that each host makes itself, they are told apart by these.
+    `before` and `after` must have their `build` set, and `rows` are the changes between them.
+    `packages` are all installed packages. They identify the change if the only files that differ
+    are built on each host.
     """
     if before.boot_set.fingerprint == after.boot_set.fingerprint:
         return ()
@@ -62,11 +63,11 @@ def cohort_of(
     *,
     has_cni: bool = False,
 ) -> str:
-    """Return one word for nodes on which a candidate can be expected to do the same.
+    """Return an id shared by the nodes on which a candidate can be expected to behave the same.
 
-    They have the same drivers of physical interfaces, CNI, operator's label, and `machine`, which
-    is the architecture as in uname(2). A node that `has_cni` and no contract does not know its
-    kind yet, and has no word: it would have another one as soon as it has a contract.
+    Such nodes have the same drivers of physical interfaces, CNI, operator's label, and `machine`,
+    which is the architecture as in uname(2). The id is empty for a node that `has_cni` but no
+    contract yet, because it would change as soon as the contract is learned.
     """
     if has_cni and contract is None:
         return ""
@@ -107,14 +108,14 @@ def _kernel(before: BootDetail, after: BootDetail) -> list[str]:
 
 
 def _firmware(after: BootDetail, rows: Iterable[Change]) -> list[str]:
-    """Name the files that differ and that a loaded module asks for, or may ask for."""
+    """Name the changed firmware files that a loaded module requests, or may request."""
     files = dict(after.firmware.files)
     paths = [row.subject for row in rows if row.kind in _FIRMWARE]
     return [f"firmware {path} {files.get(path, 'gone')[:SHOWN_DIGITS]}" for path in paths]
 
 
 def _modules(before: BootDetail, after: BootDetail) -> list[str]:
-    """Name loaded modules that do not come with the kernel, and module files that came or went."""
+    """Name changed out-of-tree modules in use, and module files that were added or removed."""
     old, new = _foreign_modules(before), _foreign_modules(after)
     changed = [f"module {name} {new[name]}" for name in new if old.get(name) != new[name]]
     gone = [f"no module {name}" for name in old.keys() - new.keys()]
@@ -125,7 +126,7 @@ def _modules(before: BootDetail, after: BootDetail) -> list[str]:
 
 
 def _foreign_modules(boot: BootDetail) -> Mapping[str, str]:
-    """Map the modules in use that others than the kernel's package have made to their version."""
+    """Map each module in use that does not come with the kernel's package to its version."""
     return {
         file.name: file.version or file.srcversion
         for file in boot.modules.used
@@ -134,13 +135,13 @@ def _foreign_modules(boot: BootDetail) -> Mapping[str, str]:
 
 
 def _arguments(before: BootDetail, after: BootDetail) -> list[str]:
-    """Name the words of the command line that came or went: the rest differs from host to host."""
+    """Name the added and removed kernel arguments. The others differ from host to host."""
     old, new = ({*boot.boot_set.command_line.split()} for boot in (before, after))
     return [*(f"argument {word}" for word in new - old), *(f"no argument {w}" for w in old - new)]
 
 
 def _initrd(after: BootDetail, packages: Iterable[Package] | Unknown) -> str:
-    """Name what each host has built itself by the packages that it is built from."""
+    """Name the locally built initrd by the packages from which it is built."""
     known = () if isinstance(packages, Unknown) else packages
     makers = sorted({f"{p.name} {p.version}" for p in known if _MAKES_INITRDS.fullmatch(p.name)})
     return f"initrd {printable(after.boot_set.release)} {_digest(makers)}"

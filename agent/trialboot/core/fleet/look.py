@@ -1,6 +1,6 @@
-"""Decides what a look at the fleet's board means for this node: its entry, and whether it may go.
+"""Decides what a poll of the board means for this node: its entry, and whether it has permission.
 
-Between two looks `has_news` says whether this node has anything new to say.
+Between two polls, `has_news` returns whether this node has anything new to report.
 """
 
 from collections.abc import Sequence
@@ -23,7 +23,7 @@ class LookResult:
     """What follows from the board."""
 
     entry: Entry | None
-    """What this node has to say. It is written before anything else is done."""
+    """This node's entry. It is written before anything else is done."""
     permission: Permission
     calls: bool = False
     """As in `Looked`."""
@@ -31,24 +31,24 @@ class LookResult:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Looked:
-    """What a look has left for the next one. The answer is in `Asked`."""
+    """The state that one poll stores for the next. The answer is in `Asked`."""
 
     boot: BootId
     entry: Entry | None = None
-    """What this node had to say, unless enough others had said it."""
+    """This node's reports, including those not written because enough others had made them."""
     soak: float = Rules().soak
     """As in `Rules`."""
     calls: bool = False
-    """This node is to be rebooted, and nobody else asks for that. It ends with the boot."""
+    """This node needs a reboot that nothing else requests. Valid for this boot only."""
 
 
 def known_in(trial: Trial, boot: BootId) -> Trial:
-    """Return the trial; before it has learned of this boot, it is not known what runs."""
+    """Return the trial, with `running` unknown if the trial has not seen this boot yet."""
     return trial if trial.boot == boot else replace(trial, running=None)
 
 
 def find(board: Board, this: ThisNode, *, now: Timestamp) -> LookResult:
-    """Return what a node has to say, and whether a reboot would try its candidate."""
+    """Return the entry that a node must write, and whether a reboot would try its candidate."""
     node, wanted, entry = this.node, this.wanted, own_entry(board, this, now=now)
     if armed(this.trial) is None:
         return LookResult(
@@ -56,10 +56,10 @@ def find(board: Board, this: ThisNode, *, now: Timestamp) -> LookResult:
         )
     if isinstance(wanted, Unknown):
         return LookResult(entry=entry, permission=Permission(answer=Answer.WAIT, why=wanted.why))
-    settled = board.with_entry(node, entry)  # what was taken back speaks against nothing
+    settled = board.with_entry(node, entry)  # withdrawn reports must not block this node
     may = partial(ask, settled, node, wanted, now=now, late=this.late, since=this.since)
     result = LookResult(entry=entry, permission=may())
-    # Nobody has rebooted this node in time: first others may call now.
+    # Nothing rebooted this node in time, so other nodes may request their reboots first.
     had_its_turn = _call_in(board.entry_of(node)) != _call_in(entry)
     if not this.must_call or had_its_turn or not (turn := may(calls=True)).is_given:
         return result
@@ -67,14 +67,14 @@ def find(board: Board, this: ThisNode, *, now: Timestamp) -> LookResult:
 
 
 def _call_in(entry: Entry | None) -> Entry | None:
-    """Return the call for a reboot in what a node says; None if there is none."""
+    """Return the reboot request in a node's entry; None if there is none."""
     return next((each for each in entry.all if each.said is Said.NEXT), None) if entry else None
 
 
 def _call(
     result: LookResult, node: str, wanted: Candidate, now: Timestamp, *, claims: bool
 ) -> LookResult:
-    """Return the result of a node that calls for its reboot; others see that, and wait."""
+    """Return the result for a node that requests its reboot. Other nodes see that, and wait."""
     entry = result.entry
     if entry and entry.said is Said.TRYING:  # the reboot is under way
         return result
@@ -89,7 +89,7 @@ def _call(
 def remember(
     board: Board, this: ThisNode, result: LookResult, *, boot: BootId, now: Timestamp
 ) -> Looked:
-    """Return what the next look has to know of this one, whose entry is written."""
+    """Return the state to store for the next poll, once this poll's entry is written."""
     last = Looked(boot=boot, entry=result.entry, soak=board.rules.soak, calls=result.calls)
     entry, claim = _say_alone(last, this, now), this.claim
     if entry and claim:
@@ -99,18 +99,18 @@ def remember(
 
 
 def _since(claim: Claim, said: Entry, written: Sequence[Entry]) -> Entry:
-    """Date a success that was never written by its permission: its soak began then."""
+    """Give a success that was never written the time of its permission, when its soak began."""
     is_new = said.said is Said.SOUND and said not in written
     return replace(said, at=claim.at) if is_new else said
 
 
-# --- between two looks --------------------------------------------------------------------------
+# --- between two polls --------------------------------------------------------------------------
 
 
 def has_news(last: Looked | None, this: ThisNode, *, now: Timestamp) -> bool:
-    """Return whether a node has something else to say than at its last look.
+    """Return whether a node's entry has changed since its last poll.
 
-    That it tries a candidate is no news: it has said so before it was rebooted.
+    A `trying` entry does not count, because the node wrote it before the reboot.
     """
     last = last or Looked(boot=this.trial.boot)
     entry = _say_alone(last, this, now)
@@ -118,7 +118,7 @@ def has_news(last: Looked | None, this: ThisNode, *, now: Timestamp) -> bool:
 
 
 def _say_alone(last: Looked, this: ThisNode, now: Timestamp) -> Entry | None:
-    """Return what a node has to say if no other node says anything."""
+    """Return the entry that a node would write if no other node had one."""
     entries = (last.entry,) if last.entry else ()
     board = Board(rules=Rules(soak=last.soak), entries=entries, version="")
     node = last.entry.node if last.entry else ""

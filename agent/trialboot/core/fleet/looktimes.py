@@ -1,7 +1,7 @@
-"""Decides when a node looks at the fleet's board next.
+"""Decides when a node next polls the fleet's board.
 
-While nothing waits and there is nothing to say, that is once a day: the cluster may have a board
-by then, or none any more.
+While no candidate waits and there is nothing to report, it polls once a day, because a board may
+have been created or deleted in the meantime.
 """
 
 from collections.abc import Iterator
@@ -19,20 +19,20 @@ from trialboot.core.trial.values import Trial, is_known_good
 from trialboot.core.words import Answer, Outcome, Phase
 
 SOON, RARELY = 600.0, 3600.0
-"""Seconds between two looks while a candidate waits; `RARELY` once it has failed somewhere."""
+"""Seconds between two polls while a candidate waits; `RARELY` once it has failed somewhere."""
 DAY: Final = 86400.0
 _SOAK: Final = Rules().soak
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Remembered:
-    """What a node knows without asking anybody."""
+    """What a node knows without asking the cluster."""
 
     trial: Trial
     wanted: Candidate | None
     """What the armed candidate changes, if that is known."""
     refused: Entry | None = None
-    """What a rehearsal on this node has to say; None if it refused nothing."""
+    """The report of a rehearsal on this node; None if it refused nothing."""
     membership: Membership
     asked: Asked | None
     last: Looked | None
@@ -41,13 +41,13 @@ class Remembered:
 
 
 def share_of(identity: str) -> float:
-    """Return a node's part of the day, from 0 to 1, so that not all look at once."""
+    """Return a node's time of day as a fraction from 0 to 1, so that not all poll at once."""
     digits = sha256(identity.encode("utf-8", "replace"))[:8]
     return int(digits, 16) / 0x1_0000_0000
 
 
 def until_look(known: Remembered, *, now: Timestamp) -> float:
-    """Return the seconds until the next look at the board; 0: now."""
+    """Return the seconds until the next poll of the board; 0 means now."""
     trial, membership = known.trial, known.membership
     candidate = armed(trial)
     if candidate and not is_answered(candidate, known.asked):
@@ -63,12 +63,12 @@ def until_look(known: Remembered, *, now: Timestamp) -> float:
     has_failed = known.asked is not None and known.asked.permission.answer is Answer.FAILED
     pause = RARELY if has_failed else SOON
     age = seconds_since(membership.looked_at, now)
-    # A look that seems to come much later was stamped by a clock that was ahead.
+    # A last poll far in the future was stamped by a clock that was ahead.
     return 0.0 if age < -pause else min(pause, max(0.0, pause - age))
 
 
 def _until_own_time(looked_at: Timestamp, now: Timestamp, share: float) -> float:
-    """Return the seconds until this node's time of the day, but for the half day after a look."""
+    """Return the seconds until this node's daily poll, at least half a day after the last."""
     age = seconds_since(looked_at, now)
     if not looked_at or age < 0:  # never, or the clock was set back
         return 0.0
@@ -84,13 +84,14 @@ def _until_own_time(looked_at: Timestamp, now: Timestamp, share: float) -> float
 def until_slot_is_back(
     known: Remembered, *, boot: BootId, uptime: float, now: Timestamp
 ) -> float | None:
-    """Return the seconds until this node may give its FleetLock slot back; None: it has.
+    """Return the seconds until this node may release its FleetLock slot; None if it already has.
 
-    It does so once in each boot, and after each question: an answer may have been lost.
+    It releases the slot once in each boot and after each request, because an answer may have been
+    lost.
     """
     asked_at = known.asked.at if known.asked else ""
     has_given = known.last is not None and known.last.boot == boot
-    # A later time than now is from a clock that was ahead: it does not say which came first.
+    # A time in the future comes from a clock that was ahead, and proves no order of events.
     if has_given and asked_at <= known.membership.looked_at <= now:
         return None
     trial, claim = known.trial, known.membership.claim
@@ -100,10 +101,10 @@ def until_slot_is_back(
 
 
 def why_keep_slot(trial: Trial, claim: Claim | None, *, now: Timestamp, uptime: float) -> str:
-    """Return why this node keeps its slot for now; empty: it gives it back.
+    """Return why this node keeps its slot for now; empty if it releases it.
 
-    `claim` is the last candidate for which it had a slot. Without one it may still hold a slot
-    whose answer was lost.
+    `claim` is the last candidate for which it had a slot. Without a claim it may still hold a
+    slot, if the server's answer was lost.
     """
     return next(_reasons_to_keep(trial, claim, now, uptime), "")
 

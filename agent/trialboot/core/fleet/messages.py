@@ -1,6 +1,7 @@
-"""Parses the data of the board's ConfigMap, and writes the entry of one node.
+"""Parses the data of the board's ConfigMap, and formats the entry of one node.
 
-There is an answer to every text. What cannot be read is taken in the careful way, and named.
+Parsing never fails. An unreadable value is interpreted conservatively and listed in
+`Board.unread`.
 """
 
 import json
@@ -17,23 +18,23 @@ from trialboot.core.timestamp import NEVER, Timestamp, timestamp_of
 from trialboot.core.words import Said
 
 MOST_BYTES: Final = 4096
-"""The admission policy lets a node write no longer entry."""
+"""The maximum size of an entry that the admission policy lets a node write."""
 MOST_PARTS_BYTES: Final = 2700
-"""The part of an entry that is for `parts`, as JSON. The rest is enough for all else."""
+"""The bytes of an entry reserved for `parts`, as JSON. The rest suffices for the other keys."""
 
 _NODE: Final = "node."
 _NOTE: Final = "note."
-"""Before the name of an entry that people wrote, or a program. It is a part of that name."""
+"""The key prefix of an entry written by a person or another program. It stays in the name."""
 _DEFAULT: Final = Rules()
 _SETTINGS: Final = frozenset({"gate", "soak", "failures"})
 _SOAK: Final = regex(r"([0-9]{1,6}) ?(s|m|h|d)|0")
 _SECONDS: Final = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 _CAREFUL_SOAK: Final = 86400.0
-"""For a soak that cannot be read: longer than one that is of use, and still no standstill."""
+"""Seconds used for an unreadable soak: longer than any useful one, but the rollout continues."""
 _FAILURES: Final = regex(r"[1-9][0-9]{0,5}")
 
 _LONGEST: Final = 16384
-"""Characters of an entry that are parsed; people may write more than a node does."""
+"""The maximum length of an entry that is parsed, in characters. People may exceed `MOST_BYTES`."""
 _MOST_PARTS: Final = 64
 _LONGEST_WHY: Final = 300
 _LONGEST_WORD: Final = 40
@@ -70,7 +71,7 @@ def parse_board(data: Mapping[str, str], version: str) -> Board:
 
 
 def _name_of(key: str) -> str:
-    """Return who wrote the entry with this key; empty if it is none."""
+    """Return the author of the entry with this key; empty if the key is not that of an entry."""
     if key.startswith(_NODE):
         return printable(key.removeprefix(_NODE))
     return printable(key) if key.startswith(_NOTE) else ""
@@ -110,7 +111,7 @@ def _parse_failures(text: str) -> int | Unknown:
 
 
 def _unread_entry(key: str) -> Entry:
-    """Return what stands for an entry that cannot be read: whoever wrote it may try anything."""
+    """Return the placeholder for an unreadable entry: its author may be trying anything."""
     return Entry(node=_name_of(key), said=Said.TRYING, at=NEVER, candidate=ANY)
 
 
@@ -129,7 +130,7 @@ def _parse_entry(key: str, text: str) -> Entry | Unknown:
 
 
 def _entry_of(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
-    """Return what a JSON object says of one candidate."""
+    """Parse the JSON object of one report on a candidate."""
     try:
         said = Said(found.get("is"))
     except ValueError:
@@ -179,7 +180,7 @@ def _parse_parts(value: object) -> tuple[str, ...] | Unknown:
 
 
 def _parse_time(text: str) -> Timestamp:
-    """Return a time as the board has it; empty if it is none. People may write another zone."""
+    """Return a time in the board's format; empty if invalid. People may use any time zone."""
     try:
         return timestamp_of(datetime.fromisoformat(text.strip().replace("Z", "+00:00")))
     except (ValueError, OverflowError):
@@ -187,7 +188,7 @@ def _parse_time(text: str) -> Timestamp:
 
 
 def entry_text(entry: Entry) -> str:
-    """Return an entry as the board has it. Reason and parts are cut to fit in `MOST_BYTES`."""
+    """Return the text of an entry for the board. Reason and parts are cut to fit `MOST_BYTES`."""
     return _as_json(_row(entry))
 
 
@@ -215,7 +216,7 @@ def _fitting(parts: Iterable[str]) -> Iterator[str]:
 
 
 def json_size(part: str) -> int:
-    """Return the bytes that a part takes in an entry."""
+    """Return the size of a part in an entry, in bytes."""
     return len(_as_json(part).encode()) + 1
 
 
@@ -233,7 +234,7 @@ def _word(text: str) -> str:
 
 
 def printable(text: str) -> str:
-    """Return a text of the board without what could upset a terminal or is no UTF-8."""
+    """Return a text of the board with `?` for anything unsafe for a terminal or not UTF-8."""
     if text.isprintable():
         return text
     return "".join(letter if letter.isprintable() else "?" for letter in text)

@@ -1,7 +1,8 @@
-"""Decides what this node's entry on the board has to be: a function of its trial.
+"""Derives this node's entry on the board from its trial.
 
-Beside the news stands what still holds of earlier words: failures hold until the operator takes
-them back. The board has room for the newest of them first, and for successes last.
+The entry holds the new reports and the earlier ones that are still valid. A failure stays valid
+until the operator withdraws it. If space is short, the newest failures are kept first and
+successes last.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -21,26 +22,29 @@ from trialboot.core.trial.values import Condemned, Trial, first_reason
 from trialboot.core.words import Outcome, Phase, Said, shown
 
 LEAVE_LASTS: Final = 600.0
-"""Seconds from a permission to the boot that it is for. After that the reboot was called off."""
+"""Seconds from a permission to its boot, after which the reboot counts as called off."""
 CROWDED: Final = 450_000
-"""Bytes of a board. On a larger one, nodes remember no successes."""
+"""The size of a board, in bytes, above which nodes drop their earlier successes."""
 
 _ORDER: Final = (Said.TRYING, Said.WORSE, Said.REFUSED, Said.NEXT, Said.SOUND)
-"""What comes first is all that releases up to 0.2.0 read: whom to wait for, then what failed."""
+"""The order of reports: first whom to wait for, then failures.
+
+Releases up to 0.2.0 read only the first report.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ThisNode:
-    """What is known of this node when it looks at the board."""
+    """What is known of this node when it polls the board."""
 
     node: str
     trial: Trial
-    """It has to know of the boot that runs, or a failure may look like an unused permission."""
+    """It must have seen the running boot, or a failure may look like an unused permission."""
     claim: Claim | None
     wanted: Candidate | Unknown = Unknown("nothing is armed")
     """What the armed candidate changes. While it waits, no failure is held against it."""
     refused: Entry | None = None
-    """What a rehearsal on this node has to say: see `refusal_of`."""
+    """The report of a rehearsal on this node: see `refusal_of`."""
     since: Timestamp = NEVER
     """When the candidate was armed."""
     late: float = 0.0
@@ -50,9 +54,10 @@ class ThisNode:
 
 
 def own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | None:
-    """Return all that a node has to say; None for nothing. What it says already stays as it is.
+    """Return a node's complete entry; None if it has nothing to report.
 
-    Who has lost the record of its trial takes nothing back.
+    Reports that are already on the board stay unchanged. A node that has lost the record of its
+    trial withdraws nothing.
     """
     trial, node, claim = this.trial, this.node, this.claim
     if trial.report_only:
@@ -68,9 +73,9 @@ def own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | None:
 
 
 def trying(board: Board, this: ThisNode, claim: Claim) -> Entry | None:
-    """Return a node's entry once it has permission for a candidate, with all that it had.
+    """Return a node's entry once it has permission for a candidate, with its earlier reports.
 
-    How its last claim ended may not be on the board yet.
+    The result of its last claim may not be on the board yet.
     """
     told = own_entry(board, this, now=claim.at)
     entry = replace(_trying(claim), node=this.node)
@@ -88,7 +93,7 @@ def _trying(claim: Claim) -> Entry:
 def _unless_needless(
     board: Board, said: Sequence[Entry], due: Iterable[Entry], now: Timestamp
 ) -> Iterator[Entry]:
-    """Yield what is due as it was said before, or for the first time if anybody needs it."""
+    """Yield the due reports: existing ones with their old time, and new ones only if needed."""
     for entry in due:
         about = (entry.said, entry.candidate)
         before = next((each for each in said if (each.said, each.candidate) == about), None)
@@ -100,7 +105,7 @@ def _unless_needless(
 
 
 def _called(said: Iterable[Entry], trial: Trial, now: Timestamp) -> Entry | None:
-    """Return the node's call for its reboot, as long as its candidate waits; None without one."""
+    """Return the node's reboot request, as long as its candidate waits; None without one."""
     call = next((each for each in said if each.said is Said.NEXT), None)
     lasts = call and trial.phase is Phase.ARMED and seconds_since(call.at, now) < NEXT_LASTS
     return call if lasts else None
@@ -109,7 +114,7 @@ def _called(said: Iterable[Entry], trial: Trial, now: Timestamp) -> Entry | None
 def _result(
     board: Board, said: Iterable[Entry], trial: Trial, claim: Claim | None, now: Timestamp
 ) -> Entry | None:
-    """Return what has become of the candidate that had permission last; None if nothing has."""
+    """Return the report on the last candidate that had permission; None if there is no result."""
     if claim is None:
         return None
     entry = _trying(claim)
@@ -124,7 +129,7 @@ def _result(
 
 
 def _is_needless(board: Board, entry: Entry, now: Timestamp) -> bool:
-    """Return whether `ENOUGH` other nodes have said it already, or nobody has to wait for it."""
+    """Return whether `ENOUGH` other nodes have reported the same, or nobody has to wait for it."""
     if entry.said is Said.WORSE:
         told = (e for e in board.said_by_others(entry.node) if e.said is Said.WORSE)
         parts, like = {*entry.candidate.parts}, entry.candidate.like
@@ -135,10 +140,10 @@ def _is_needless(board: Board, entry: Entry, now: Timestamp) -> bool:
 
 
 def _failure_of(trial: Trial, claim: Claim) -> Condemned | None:
-    """Return how the candidate that had permission has failed; None if it has not.
+    """Return the failure of the candidate that had permission; None if it has not failed.
 
-    A package run between the question and the boot gives it other files. So the first failure
-    since the permission counts too, unless the candidate has proven itself.
+    A package run between the permission and the boot changes the candidate's fingerprint. So the
+    first failure since the permission counts too, unless the candidate has proven itself.
     """
     for failed in trial.condemned:
         if failed.fingerprint == claim.fingerprint:
@@ -150,7 +155,7 @@ def _failure_of(trial: Trial, claim: Claim) -> Condemned | None:
 
 
 def _may_run(trial: Trial, claim: Claim, now: Timestamp) -> bool:
-    """Return whether the candidate runs that had permission, or the reboot for it is under way."""
+    """Return whether the candidate that had permission is running, or its reboot is under way."""
     candidate = armed(trial)
     if candidate is None or candidate.boot_set.fingerprint != claim.fingerprint:
         return trial.phase is Phase.TRIAL
@@ -160,10 +165,10 @@ def _may_run(trial: Trial, claim: Claim, now: Timestamp) -> bool:
 def _since_proven(
     board: Board, said: Iterable[Entry], trial: Trial, claim: Claim, sound: Entry
 ) -> Entry:
-    """Return what a node says of the candidate that it has proven: `sound`, or that it is worse.
+    """Return a node's report on a candidate that it has proven: `sound`, or `worse`.
 
-    If its network breaks in the soak, that is worse until the next sound verdict. Later the
-    candidate is not to blame.
+    If the network breaks during the soak, the report is `worse` until the next sound verdict.
+    After the soak, the candidate is not to blame.
     """
     runs = trial.running and trial.running.boot_set.fingerprint == claim.fingerprint
     verdict = trial.judged if runs else None
@@ -177,13 +182,13 @@ def _since_proven(
     return sound
 
 
-# --- what a rehearsal says ----------------------------------------------------------------------
+# --- the report of a rehearsal ------------------------------------------------------------------
 
 
 def refusal_of(trial: Trial, outlook: Outlook | None) -> Entry | None:
-    """Return what a rehearsal has refused here, without the node's name; None if nothing.
+    """Return the report of a rehearsal's refusal, without the node's name; None without one.
 
-    What the operator has allowed is not refused.
+    A boot set that the operator has allowed does not count as refused.
     """
     if trial.refused is None or outlook is None or isinstance(outlook.wanted, Unknown):
         return None
@@ -198,11 +203,11 @@ def refusal_of(trial: Trial, outlook: Outlook | None) -> Entry | None:
     return entry if why else None
 
 
-# --- what still holds ---------------------------------------------------------------------------
+# --- reports that stay valid --------------------------------------------------------------------
 
 
 def joined(*said: Entry) -> Entry | None:
-    """Return all that a node says as one entry, as much as it may write; None for nothing."""
+    """Join a node's reports into one entry, as many as fit; None if there are none."""
     if not said:
         return None
     newest = sorted(said, key=lambda each: each.at, reverse=True)
@@ -217,7 +222,7 @@ def joined(*said: Entry) -> Entry | None:
 def standing(
     said: Iterable[Entry], new: Sequence[Entry], board: Board, trial: Trial, now: Timestamp
 ) -> Iterator[Entry]:
-    """Yield what still holds of what a node has said, beside what it has to say now."""
+    """Yield the node's earlier reports that are still valid and not replaced by `new` ones."""
     failures = {shown(failed.fingerprint): failed for failed in trial.condemned}
     for each in said:
         if any(_replaces(one, each) for one in new):
@@ -233,10 +238,10 @@ def standing(
 
 
 def _replaces(new: Entry, before: Entry) -> bool:
-    """Return whether a node's word takes the place of an earlier one.
+    """Return whether a node's new report replaces an earlier one.
 
-    That it tries something replaces no result of the same change in another boot set, and a
-    rehearsal no boot.
+    `trying` does not replace the result of the same change in another boot set, and a rehearsal
+    does not replace the result of a boot.
     """
     if new.said is Said.REFUSED and before.said is not Said.REFUSED:
         return False
@@ -246,7 +251,7 @@ def _replaces(new: Entry, before: Entry) -> bool:
 
 
 def _is_taken_back(bad: Entry, trial: Trial) -> bool:
-    """Return whether the operator forgave a failure, or the boot set is thought well of again."""
+    """Return whether a failure is withdrawn: forgiven, or its boot set is armed or sound."""
     if trial.forgiven_at and bad.at <= trial.forgiven_at:
         return True
     is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
@@ -255,10 +260,10 @@ def _is_taken_back(bad: Entry, trial: Trial) -> bool:
 
 
 def beside(bad: Entry, wanted: Candidate | None) -> Entry:
-    """Return bad news so that they do not speak against what is armed on the same node now.
+    """Narrow a failure report so that it does not block the candidate now armed on the same node.
 
-    Else nodes on which the same has failed would wait for one another. The same change in another
-    boot set, for example with a rebuilt initrd, is not another one.
+    Otherwise nodes on which the same change has failed would wait for one another. The same change
+    in another boot set, for example with a rebuilt initrd, stays blocked.
     """
     parts = bad.candidate.parts
     if wanted is None or wanted.parts == parts or bad.said not in {Said.WORSE, Said.REFUSED}:

@@ -1,8 +1,8 @@
-"""Decides whether a reboot tries the candidate, or whether that waits for another one.
+"""Decides whether this reboot tries the candidate, or the candidate waits for a later one.
 
-Where a node asks others first, the candidate waits until a reboot has permission, and the boot
-loader has no one-shot for it: whatever resets the machine, the known-good boots. On any node it
-waits for a reboot that nobody needs for other work, such as an offline update.
+On a node that asks the fleet, the candidate waits until a reboot has permission. Until then the
+boot loader has no one-shot for it, so any reset boots the known-good. On every node the candidate
+also waits if the next boot is needed for other work, such as an offline update.
 """
 
 from trialboot.core.bootset import Fingerprint
@@ -20,11 +20,11 @@ class Move(Word):
     """What becomes of the boot loader's one-shot when the machine goes down."""
 
     STAY = "stay"
-    """It is right as it is."""
+    """Leave the one-shot as it is."""
     TAKE = "take"
-    """The candidate gets it, and waits no more."""
+    """Set the one-shot for the candidate, which stops waiting."""
     TAKE_BACK = "take back"
-    """The candidate had it, and waits from now on."""
+    """Delete the candidate's one-shot, so that it waits."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -39,7 +39,7 @@ class GoingDown:
     """See `still_waits`."""
     decision: Decision
     answer: Asked | None
-    """What this very reboot was told; None if it was told nothing."""
+    """The fleet's answer for this very reboot; None if there was none."""
     once: EntryId | Unknown | None
     """The entry that the boot loader boots once; None without a one-shot."""
     against_default: str
@@ -47,33 +47,34 @@ class GoingDown:
     loads: Fingerprint | Unknown
     """What the candidate's entry would load now: packages may have changed its files."""
     needed_by: str = ""
-    """What the next boot is for, if it is for other work: `an offline update`; or empty."""
+    """The other work that needs the next boot, such as `an offline update`; or empty."""
     learned: bool = True
-    """The trial knows of the boot that ends. If not, the candidate may be what runs."""
+    """The trial has seen the boot that is ending. If not, the candidate may be running."""
 
 
 @dataclass(frozen=True, slots=True)
 class Turn:
-    """What to do with the one-shot, and what to tell at the console; empty for nothing."""
+    """What to do with the one-shot, and the message for the console, which may be empty."""
 
     move: Move
     words: str = ""
 
 
 def boots_ours(trial: Trial, once: EntryId) -> bool:
-    """Return whether a one-shot is for what is armed, or for what was armed before."""
+    """Return whether a one-shot is for the armed candidate, or the one that it replaced."""
     armed = (trial.candidate, trial.replaced) if trial.phase is Phase.ARMED else ()
     return any(choice is not None and choice.entry == once for choice in armed)
 
 
 def take_turn(now: GoingDown) -> Turn:
-    """Decide what this reboot does with the candidate, if others have a say in it."""
+    """Decide what this reboot does with the candidate, given the fleet, a hold and other work."""
     candidate, once = armed_candidate(now.decision), now.once
     needed = now.needed_by if now.armed is True and now.learned else ""
-    # A hold ends what is armed with the next snapshot, which this reboot may have overtaken.
+    # A hold disarms the candidate at the next snapshot, but this reboot may come first.
     held = "the operator holds it" if now.decision.trial.hold else ""
     has_say = bool(now.asks or held)
-    # One that neither waits nor has a one-shot was booted already: the trial is to learn of it.
+    # A candidate that neither waits nor has a one-shot was already booted: the trial must see
+    # that.
     if candidate is None or not (now.waits or needed or (has_say and once is not None)):
         return Turn(Move.STAY)
     new = candidate.boot_set.release
@@ -88,10 +89,10 @@ def take_turn(now: GoingDown) -> Turn:
         return Turn(Move.TAKE, f"this reboot tries {new}: {_told(now.answer)}")
     words = f"{new} waits: {why}"
     if not now.against_default and (good := now.decision.trial.known_good):
-        # Without an answer the machine may be switched off, too.
+        # Without an answer this may be a power-off rather than a reboot.
         head = "this reboot boots" if now.answer else "the next boot is"
         words = f"{head} the known-good {good.release}, and {words}"
-    # What needs the boot may have replaced the one-shot: the candidate waits all the same.
+    # The other work may have replaced the one-shot. The candidate must wait in that case too.
     return Turn(Move.TAKE_BACK if once is not None or needed else Move.STAY, words)
 
 
