@@ -25,13 +25,14 @@ DROP_INS: Final = "/etc/trialboot/trialboot.d"
 DISARMED: Final = f"{DROP_INS}/zz-disarmed.toml"
 """Written by «trialboot disarm» where another file would keep this host armed."""
 _LONGEST_VERIFY: Final = 900.0
-"""Seconds. systemd ends trialboot-verify.service after 30 minutes, and then there is no verdict.
+"""The upper limit of the verification's times, in seconds.
 
-Besides the deadline, the service needs `OVERTIME` and a last round of the operator's checks and of
-the active proof.
+systemd stops trialboot-verify.service after 30 minutes, and then there is no verdict. In addition
+to the deadline, the service needs `OVERTIME` and a last round of the operator's checks and of the
+active proof.
 """
 _SHORTEST_INTERVAL: Final = 1.0
-"""Seconds. Each sample reads netlink, systemd and the journal: more of them only load the node."""
+"""In seconds. Each sample reads netlink, systemd and the journal, so more only load the node."""
 _LIMITS: Final[Mapping[str, tuple[float, float]]] = {
     "verify.minimum_settle_seconds": (0.0, _LONGEST_VERIFY),
     "verify.settle_seconds": (0.0, _LONGEST_VERIFY),
@@ -66,7 +67,7 @@ class Unsure(Word):
 
 
 class Least(Word):
-    """The least protection that an armed host must have: each `Level` except `none`."""
+    """The minimum protection that an armed host must have: each `Level` except `none`."""
 
     FULL = "full"
     PANIC_ONLY = "panic-only"
@@ -109,7 +110,7 @@ class Verify:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Prove:
-    """The section `prove`: which packets a boot is proven by."""
+    """The section `prove`: which packets are sent to prove a boot's network."""
 
     pings: bool = True
     """The node pings its own pods, and the ends of its tunnels on other nodes."""
@@ -123,10 +124,10 @@ class Prove:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Rehearse:
-    """The section `rehearsal`: whether the next kernel is asked before it is booted."""
+    """The section `rehearsal`: whether the next kernel is tested in a virtual machine first."""
 
     enabled: bool = True
-    """Where QEMU is installed."""
+    """Takes effect only if QEMU is installed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -143,7 +144,7 @@ class Fleet:
     """The section `fleet`: how this node and others take turns in trying a change."""
 
     like: str = ""
-    """Only nodes with the same word rely on one another's successful trials."""
+    """Only nodes with the same label rely on one another's successful trials."""
     late_seconds: float = 0.0
     """Another node's success has to be this old before this node follows it."""
     lock: str = ""
@@ -189,9 +190,9 @@ def read_config(host: Host) -> Config:
 
 
 def read_right_part(host: Host) -> Config:
-    """Return the configuration without its mistakes: what is wrong has its default.
+    """Return the configuration with defaults in place of invalid values.
 
-    That is enough to judge a trial, and to go back; but nothing new may be tried with it.
+    That is enough to judge a trial and to roll back, but nothing new may be tried with it.
     """
     values: dict[str, Any] = {}
     with suppress(ConfigError):
@@ -202,9 +203,10 @@ def read_right_part(host: Host) -> Config:
 
 
 def read_mode(host: Host) -> Mode | Unknown:
-    """Return the mode that the last of the files sets, whatever is wrong in those before it.
+    """Return the mode from the last file that sets one, ignoring errors in earlier files.
 
-    A file that cannot be read, or has a mistake and no mode, may have meant one: then Unknown.
+    The result is Unknown if a later file cannot be read, or has an error and no mode, because that
+    file may have been meant to set the mode.
     """
     try:
         for path in reversed(_paths(host)):
@@ -225,7 +227,7 @@ def is_armed(host: Host) -> bool | Unknown:
 
 
 def read_files(host: Host) -> dict[str, bytes]:
-    """Return the main file and the drop-ins, each after those that it overrides.
+    """Return the main file and the drop-ins, in order of increasing priority.
 
     Raises `ConfigError` that names the file which cannot be read.
     """
@@ -233,7 +235,7 @@ def read_files(host: Host) -> dict[str, bytes]:
 
 
 def _paths(host: Host) -> list[str]:
-    found = drop_ins(host)  # first: who may not look at their folder learns that from it
+    found = drop_ins(host)  # first, so that a permission error names their folder
     with errors_as(ConfigError, PATH):
         return [PATH, *found] if host.exists(PATH) else found
 
@@ -254,7 +256,7 @@ def drop_ins(host: Host) -> list[str]:
 
 
 def parse_files(files: Mapping[str, bytes]) -> Settings:
-    """Parse files of which each overrides those before, key by key.
+    """Parse files in order. Each overrides the earlier ones, key by key.
 
     Raises `ConfigError` that names file, line, key and possible values of the first mistake.
     """
@@ -276,7 +278,7 @@ def parse_config(text: str) -> Config:
 def parse_settings(document: Document) -> tuple[dict[str, Any], list[Mistake]]:
     """Return what one file sets, such as `{"verify.units": (...)}`, and its mistakes.
 
-    A value that has one is not among the first.
+    Invalid values are left out.
     """
     values, mistakes = read_settings(Config, document)
     for key, value in tuple(values.items()):
@@ -285,7 +287,7 @@ def parse_settings(document: Document) -> tuple[dict[str, Any], list[Mistake]]:
             mistakes.append(Mistake(document.line_of(place, item), why))
             values.pop(key, None)
     for key in _NAMES & values.keys():
-        values[key] = tuple(filter(None, values[key]))  # an empty name is none: 0.1.0 took it
+        values[key] = tuple(filter(None, values[key]))  # ignore empty names: 0.1.0 accepted them
     if units := values.get("verify.units"):  # as in systemctl, a service needs no suffix
         values["verify.units"] = tuple(
             name if name.endswith(_UNIT_SUFFIXES) else f"{name}.service" for name in units
@@ -294,7 +296,7 @@ def parse_settings(document: Document) -> tuple[dict[str, Any], list[Mistake]]:
 
 
 def _against(key: str, value: Any) -> Iterator[tuple[str | None, str]]:
-    """Yield what is wrong with a value of the right kind, each with the item that has it."""
+    """Yield each error in a value of the right type, with the offending list item or None."""
     least, most = _LIMITS.get(key, (0.0, math.inf))
     if isinstance(value, float) and not least <= value <= most:
         limits = f"{least:.0f} or more" if most == math.inf else f"from {least:.0f} to {most:.0f}"

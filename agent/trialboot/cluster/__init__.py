@@ -1,1 +1,1 @@
-"""Asks the API server, with the credential of this node's kubelet, or a FleetLock server."""
+"""Clients for the API server, with the credential of this node's kubelet, and for FleetLock."""

@@ -1,7 +1,8 @@
-"""A small HTTPS client for the API server: one connection, one credential, no retries.
+"""A small HTTPS client for the API server: one connection, one credential, no general retries.
 
-A request is sent once, because the daemon starts the worker that uses this again. Only after the
-first 401 it is repeated, with the credential's files read and its plugin asked again: the server
+A request that fails is not repeated, because the daemon starts the calling worker again. There are
+two exceptions. An overloaded server is asked again after its Retry-After. After a 401 the request
+is repeated once, with the credential's files read again and its plugin run again: the server
 checks an x509 credential with each request, so a rotated certificate shows as 401 on an open
 connection.
 """
@@ -38,14 +39,14 @@ STRATEGIC: Final = "application/strategic-merge-patch+json"
 
 MANAGER: Final = "trialboot"
 SOCKET_SECONDS: Final = 10.0
-"""For each wait on the API server."""
+"""The timeout of each wait for the API server."""
 _PATIENCE: Final = 4
-"""Times as long as one request may take, a client waits for an overloaded server or for others."""
+"""The total wait for an overloaded server or for other clients, as a multiple of the timeout."""
 _MOST_DIGITS: Final = 6
-"""Of a time in seconds."""
+"""The number of digits of a Retry-After header that are read."""
 _SERVER_LIMIT: Final = "5s"
 _BODY_CAP: Final = 16 * 1024 * 1024
-"""Bytes: the pods of a large node, with what happened to them in a minute."""
+"""The maximum bytes of an answer: enough for a large node's pods and a minute of their events."""
 _MESSAGE_CAP: Final = 300
 
 
@@ -61,7 +62,7 @@ class Response:
     body: Body
     raw: bytes = b""
     again_in: float = 0.0
-    """Seconds after which an overloaded server wants to be asked again; 0 if it says nothing."""
+    """The server's Retry-After, in seconds; 0 if it is not overloaded or sent none."""
 
     @property
     def message(self) -> str:
@@ -80,11 +81,11 @@ class Api:
         self._credential = read_credential(host, find_kubeconfig(host, kubeconfig))
         self._connection: http.client.HTTPSConnection | None = None
         self._patient_until: float | None = None
-        """On the clock of `Host.monotonic`; None until something is waited for."""
+        """The deadline for all waits, by `Host.monotonic`; None until the first wait."""
         self.answered = False
-        """The API server itself has answered a request; a proxy before it says 5xx."""
+        """The API server itself has answered a request. A 5xx may come from a proxy."""
         self._date = ""
-        """What the server's last answer says of its time, as HTTP writes it."""
+        """The Date header of the server's last answer."""
 
     def __enter__(self) -> "Api":  # noqa: PYI034  typing.Self came with Python 3.11
         return self
@@ -93,13 +94,14 @@ class Api:
         self.close()
 
     def moment(self) -> Timestamp:
-        """Return the server's time at its last answer, as records have it; else the host's own.
+        """Return the server's time at its last answer or, failing that, the host's time.
 
-        By it a node compares what others have written: its own clock may be wrong after a start.
+        A node compares the timestamps of other nodes with this time, because its own clock may be
+        wrong after a boot.
         """
         try:
             return timestamp_of(parsedate_to_datetime(self._date))
-        except (TypeError, ValueError):  # the first is that of Python 3.10
+        except (TypeError, ValueError):  # TypeError is for Python 3.10
             return self._host.moment()
 
     def close(self) -> None:
@@ -109,9 +111,9 @@ class Api:
         self._connection = None
 
     def wait(self, seconds: float) -> bool:
-        """Wait before the next request; return whether there was time for that.
+        """Wait before the next request; return False without waiting if there is no time left.
 
-        All waits together last `_PATIENCE` times as long as one request may take.
+        All waits must end within `_PATIENCE` times the timeout, counted from the first one.
         """
         now = self._host.monotonic()
         if self._patient_until is None:
@@ -138,7 +140,7 @@ class Api:
     ) -> Response:
         """Send a request; return the answer, whatever its status. Raises if there is none.
 
-        An overloaded server is asked again when it says so, as long as there is time.
+        An overloaded server is asked again after its Retry-After, as long as there is time.
         """
         self._renew_if_due()
         answer = self._exchange(method, path, body, kind)
@@ -153,7 +155,7 @@ class Api:
         """Return the CN of the client certificate; None if it has none, or if this is a token."""
         source = self._renew_if_due().certificate
         if source is not None:
-            with suppress(OSError, ValueError):  # the first request says what is wrong with it
+            with suppress(OSError, ValueError):  # the first request reports the error
                 return read_certificate(self._host, source).common_name or None
         return None
 
@@ -163,7 +165,7 @@ class Api:
         return self._credential.kubeconfig.server
 
     def _renew_if_due(self) -> Kubeconfig:
-        """Return the kubeconfig with a token or certificate that is to be used now."""
+        """Return the kubeconfig, after renewing an expired or rotated token or certificate."""
         until = self._credential.until
         has_ended = until < inf and until <= self._host.now().timestamp()
         if has_ended or is_rotated(self._host, self._credential):
@@ -174,7 +176,7 @@ class Api:
         self.close()
         credential = read_credential(self._host, self._credential.path)
         if credential.kubeconfig.plugin:
-            from trialboot.cluster.plugin import with_identity  # noqa: PLC0415  for clouds alone
+            from trialboot.cluster.plugin import with_identity  # noqa: PLC0415  only clouds use it
 
             credential = with_identity(self._host, credential, anew=is_refused)
         self._credential = credential
@@ -210,7 +212,7 @@ class Api:
         if len(raw) > _BODY_CAP:
             self.close()
             raise ClusterError(f"the answer to {method} {path} is larger than {_BODY_CAP} bytes")
-        if response.length:  # with a limit, `read` returns the half of a cut answer
+        if response.length:  # with a limit, `read` does not raise for a truncated answer
             raise http.client.IncompleteRead(raw, response.length)
         again_in = _again_in(response.status, response.getheader("Retry-After") or "")
         return Response(response.status, parse_body(raw), raw, again_in)
@@ -234,7 +236,7 @@ def check_answer(answer: Response) -> Response:
 
 
 def _again_in(status: int, retry_after: str) -> float:
-    """Return `Response.again_in`: of a server that is overloaded, or that starts or ends."""
+    """Return `Response.again_in`, for a server that is overloaded, starting or shutting down."""
     if status not in {http.client.TOO_MANY_REQUESTS, http.client.SERVICE_UNAVAILABLE}:
         return 0.0
     digits = retry_after.strip()[:_MOST_DIGITS]
@@ -256,7 +258,7 @@ def parse_body(raw: bytes) -> Body:
 
 
 def table_of(value: object) -> Body:
-    """Return a part of an answer that has to be a table; an empty one for anything else."""
+    """Return a part of an answer if it is a JSON object; otherwise an empty dict."""
     return value if isinstance(value, dict) else {}
 
 
@@ -282,7 +284,7 @@ def tls_context(host: Host, kubeconfig: Kubeconfig) -> ssl.SSLContext:
 class _Connection(http.client.HTTPSConnection):
     """A connection to the kubeconfig's server, which the first request opens.
 
-    Its certificate may be for another name than its address.
+    The server's certificate may be issued for a name other than its address.
     """
 
     def __init__(self, host: Host, kubeconfig: Kubeconfig, timeout: float) -> None:

@@ -19,22 +19,22 @@ from trialboot.core.fleet.messages import entry_key, entry_text, parse_board
 NAMESPACE: Final = "trialboot-system"
 NAME: Final = "trialboot-fleet"
 FULL: Final = 900_000
-"""Bytes. A ConfigMap has room for 1 MiB: the rest is for results of those who have an entry."""
+"""The size in bytes above which no entry is added. The rest of the 1 MiB is for existing ones."""
 SPREAD: Final = 8.0
-"""Seconds over which nodes that were too late come back: many may have asked at the same time."""
+"""Seconds over which nodes spread their retries after a conflict, since many may write at once."""
 
 _POLICIES_SINCE: Final = (1, 30)
 _PATH: Final = f"/api/v1/namespaces/{NAMESPACE}/configmaps/{NAME}"
 _BOARD: Final = f"the board (ConfigMap {NAME} in {NAMESPACE})"
 _NO_RIGHT: Final = ' resource "configmaps" in API group '
-"""Only RBAC says so, of what a user «cannot». Other refusals are those of an admission policy."""
+"""Only RBAC's «cannot» message contains this. Other refusals come from an admission policy."""
 
 
 def read_board(api: Api) -> Board | None:
     """Return the board; None if this cluster has none.
 
-    Raises `RefusedError` if nodes may not read it. That is also the answer of a cluster in which
-    the manifest was never applied: the right is missing together with the board.
+    Raises `RefusedError` if nodes may not read it. That also happens in a cluster in which the
+    manifest was never applied, because the permission is missing along with the board.
     """
     return _parse_answer("read", api.request("GET", _PATH))
 
@@ -43,7 +43,7 @@ def write_entry(api: Api, board: Board, node: str, entry: Entry | None) -> Board
     """Write or remove this node's entry on the board as it was read; return the new board.
 
     Raises `ConflictError` if the board has changed since, and `RefusedError` if it is full, if
-    nodes may not write it, or if an admission policy does not want this entry.
+    nodes may not write it, or if an admission policy rejects this entry.
     """
     if entry is not None and board.size > FULL and board.entry_of(node) is None:
         raise RefusedError(
@@ -53,8 +53,8 @@ def write_entry(api: Api, board: Board, node: str, entry: Entry | None) -> Board
     try:
         return _swap(api, board.version, data)
     except ClusterAwayError:
-        now = _check_is_there(read_board(api))  # what became of the write?
-    if now.version == board.version:  # nothing: of each version the server takes one write at most
+        now = _check_is_there(read_board(api))  # find out whether the write arrived
+    if now.version == board.version:  # it did not; a version accepts at most one write
         return _swap(api, board.version, data)
     found = now.entry_of(node)
     if (found and entry_text(found)) == (entry and entry_text(entry)):
@@ -65,7 +65,7 @@ def write_entry(api: Api, board: Board, node: str, entry: Entry | None) -> Board
 def settle_entry(
     api: Api, board: Board, node: str, decide: Callable[[Board], Entry | None]
 ) -> Board | None:
-    """Write what `decide` makes of the board, if it is not there; return the board with it.
+    """Write the entry that `decide` returns, unless it is already there; return the new board.
 
     Return None if the board was deleted meanwhile. Raises `ClusterError`.
     """
@@ -95,7 +95,7 @@ def has_policies(api: Api) -> bool:
 
 
 def _leading_number(text: object) -> int:
-    """Return the number of a version's part: some servers say `30+`. Raises `ClusterAwayError`."""
+    """Parse a part of a version, which may look like `30+`. Raises `ClusterAwayError`."""
     digits = str(text).removesuffix("+")
     if not digits.isdecimal():
         raise ClusterAwayError("the API server does not tell its version")
@@ -114,9 +114,10 @@ def _check_is_there(board: Board | None) -> Board:
 
 
 def _is_missing(answer: Response) -> bool:
-    """Return whether the API server itself says that there is no board.
+    """Return whether the API server itself reports that there is no board.
 
-    Another server under its address also answers 404: that must not let each node go.
+    Another server at its address may also answer 404, and that must not give every node
+    permission.
     """
     is_not_found = (
         answer.status == http.client.NOT_FOUND and answer.body.get("reason") == "NotFound"

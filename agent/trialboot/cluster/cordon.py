@@ -1,13 +1,16 @@
-"""Decides what is written to a Node so that it is cordoned, or cordoned no more.
+"""Decides which patch cordons or uncordons a Node.
 
-The cordon and our ownership annotation are one write. The cordons of others are never undone.
+The cordon and our ownership annotation are set in one write. The cordons of others are never
+undone.
 
-kured and the system upgrade controller take off any cordon once after a reboot, without knowing
-why it was set. So it is set again. Who takes it off more often in one boot means it, and it stays
-off as long as this cordon is desired (`core.trial.node.following`). The annotation counts that.
+kured and the system upgrade controller remove any cordon once after a reboot, without knowing why
+it was set, so we set it again. If it is removed more than `REPAIRS` times in one boot, we take
+that as deliberate, and it stays off as long as this cordon is desired
+(`core.trial.node.following`). The annotation counts the removals.
 
-Who cordons a node that has our cordon changes nothing: kubectl sends no request. Without our
-annotation the cordon is theirs. So who wants to keep it deletes that, and after a drain we do.
+Cordoning a node that already has our cordon changes nothing, because kubectl sends no request. A
+cordon without our annotation belongs to somebody else, so an operator who wants to keep the cordon
+deletes the annotation. After a drain we delete it ourselves.
 """
 
 import json
@@ -19,7 +22,7 @@ from trialboot.core.trial.node import DesiredState, began
 
 OWNERSHIP: Final = "trialboot.io/cordoned"
 REPAIRS: Final = 2
-"""How often a cordon that others take off is set again in one boot."""
+"""How often a cordon that others remove is set again in one boot."""
 
 
 def decide_cordon(
@@ -27,7 +30,8 @@ def decide_cordon(
 ) -> Body | None:
     """Return the merge patch for cordon and annotation, or None if they need no change.
 
-    `boot` is the boot that runs. `drained`: somebody has emptied the node under our cordon.
+    `boot` is the running boot. `drained` means that somebody has drained the node while it had our
+    cordon.
     """
     if drained and is_ours(node):
         return _patch(node, None)
@@ -67,7 +71,7 @@ def is_ours(node: Body) -> bool:
 
 
 def whose(node: Body) -> str:
-    """Return by whom or for whom the node is cordoned, if not for a trial; else empty."""
+    """Return by whom or for whom the node is cordoned; empty if it is not, or only by us."""
     if not is_cordoned(node) or is_ours(node):
         return ""
     others = " and ".join(sorted(_managers(node) - {MANAGER}))
@@ -75,7 +79,7 @@ def whose(node: Body) -> str:
 
 
 def _managers(node: Body) -> set[str]:
-    """Return who has set `spec.unschedulable`; the server deletes them together with the field."""
+    """Return the field managers of `spec.unschedulable`, which are deleted with the field."""
     return {
         str(entry.get("manager"))
         for entry in node["metadata"].get("managedFields") or ()
@@ -101,7 +105,7 @@ def _new_ownership(desired: DesiredState, boot: str, removals: int) -> str:
 
 
 def _ownership(node: Body) -> Body:
-    """Return what our annotation says; nothing if it is missing or not written by us."""
+    """Return the content of our annotation; empty if it is missing or not a JSON object."""
     try:
         ownership = json.loads(_annotations(node).get(OWNERSHIP, "{}"))
     except (TypeError, ValueError, RecursionError):
@@ -110,7 +114,7 @@ def _ownership(node: Body) -> Body:
 
 
 def _removals(ownership: Body, boot: str) -> int:
-    """Return how often others have taken the cordon off in this boot, or that it stays off."""
+    """Return how often the cordon was removed in this boot. A count above `REPAIRS` persists."""
     removals = ownership.get("again", 0)
     if not isinstance(removals, int):
         return REPAIRS

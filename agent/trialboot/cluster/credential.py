@@ -1,7 +1,7 @@
 """Finds the credential of this host's kubelet, and notices when it is renewed.
 
 A path in the configuration wins over the known paths of the common distributions. The option
-`--kubeconfig` of running kubelets, in /proc, is not read. Files that others than root could have
+`--kubeconfig` of running kubelets, in /proc, is not read. Files that anyone but root could have
 written are refused.
 """
 
@@ -20,8 +20,10 @@ from trialboot.host.door import Host
 from trialboot.host.trusted import find_unsafe
 
 _K0S, _K0S_DIRECT = "/var/lib/k0s/kubelet.conf", "/run/k0s/kubelet-direct.conf"
-"""On a k0s controller that works, too, the kubelet has both, and uses the API server of its own
-host by the second one."""
+"""A k0s controller that is also a worker has both files.
+
+Its kubelet uses the second one to reach the API server on its own host.
+"""
 KNOWN_PATHS: Final = (
     "/etc/kubernetes/kubelet.conf",  # kubeadm; on OpenShift, the kubelet's settings
     "/var/lib/rancher/k3s/agent/kubelet.kubeconfig",
@@ -34,16 +36,19 @@ KNOWN_PATHS: Final = (
 CURRENT: Final = PurePosixPath("/var/lib/kubelet/pki/kubelet-client-current.pem")
 """The kubelet's newest certificate and key in one file, which is a link."""
 _MOST_BYTES: Final = 1 << 18
-"""A kubeconfig with certificates inside has 10 KiB; PyYAML takes seconds for a megabyte."""
+"""The maximum size of a kubeconfig.
+
+One with inline certificates has 10 KiB, and PyYAML takes seconds for a megabyte.
+"""
 _MICROK8S: Final = PurePosixPath("/var/snap/microk8s")
-"""The group `microk8s` can write the credentials there, by design.
+"""The folder of MicroK8s, in which the group `microk8s` can write the credentials by design.
 
 Its members are trusted: the same folder has the credential of the cluster's administrator, which
 lets them start a privileged pod on this node. They are root here with or without us.
 """
 
 _Version: TypeAlias = tuple[int, int, str]
-"""Time of change, inode and real path of a file: a rotation changes at least one of them."""
+"""The mtime, inode and real path of a file. A rotation changes at least one of them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -58,9 +63,9 @@ class Credential:
 
 
 def find_kubeconfig(host: Host, configured: str | None = None) -> PurePosixPath:
-    """Return the path of the kubelet's kubeconfig. Raises `ClusterError` if it is not exactly one.
+    """Return the path of the kubelet's kubeconfig. Raises `ClusterError` for none or several.
 
-    Two known paths may be links to the same file: that is one.
+    Two known paths that link to the same file count as one.
     """
     path = PurePosixPath(_only_one(host) if configured is None else configured)
     check_kubelet_file(host, path)
@@ -84,7 +89,7 @@ def _only_one(host: Host) -> str:
 
 
 def _is_kubeconfig(host: Host, path: PurePosixPath) -> bool:
-    """Return whether a file may be one. What else is wrong with it, whoever reads it tells."""
+    """Return False if a file declares another kind. `read_credential` reports any other error."""
     try:
         parse_kubeconfig(_read(host, path), path.parent)
     except ClusterError as error:
@@ -93,9 +98,9 @@ def _is_kubeconfig(host: Host, path: PurePosixPath) -> bool:
 
 
 def read_credential(host: Host, path: PurePosixPath) -> Credential:
-    """Read the kubeconfig, with the client certificate that the kubelet uses by now.
+    """Read the kubeconfig, with the client certificate that the kubelet currently uses.
 
-    Raises `ClusterError` if others than root can write its files.
+    Raises `ClusterError` if anyone but root can write its files.
     """
     version = _version_of(host, path)
     check_kubelet_file(host, path)
@@ -127,8 +132,9 @@ def is_rotated(host: Host, credential: Credential) -> bool:
 def _is_renewed(host: Host, certificate: Source) -> bool:
     """Return whether the kubelet itself has a newer certificate for the same node.
 
-    It renews its certificate into a folder of its own. It never writes a kubeconfig again that
-    holds the first one, as kubeadm made them before 1.17: that one ends after a year.
+    The kubelet stores renewed certificates in its own folder. It never rewrites a kubeconfig that
+    embeds the first certificate, as kubeadm created them before 1.17, and that certificate expires
+    after a year.
     """
     with suppress(OSError, ValueError, ClusterError):
         named, current = read_certificate(host, certificate), read_certificate(host, CURRENT)
@@ -159,7 +165,7 @@ def _read(host: Host, path: PurePosixPath) -> str:
 def _version_of(host: Host, path: PurePosixPath) -> _Version:
     real_path = os.path.realpath(host.path(str(path)))
     try:
-        status = os.stat(real_path)  # noqa: PTH116  of the same text that is stored
+        status = os.stat(real_path)  # noqa: PTH116  the same string is stored
     except OSError:
         return 0, 0, real_path
     return status.st_mtime_ns, status.st_ino, real_path
@@ -169,7 +175,7 @@ def _version_of(host: Host, path: PurePosixPath) -> _Version:
 
 
 def check_kubelet_file(host: Host, path: PurePosixPath, *, by_root_alone: bool = False) -> None:
-    """Raise `ClusterError` if others than root can write the file, or anything on the way to it.
+    """Raise `ClusterError` if anyone but root can write the file, or anything on the path to it.
 
     The group of MicroK8s is an exception in its own folder, unless `by_root_alone`.
     """
@@ -191,7 +197,7 @@ def check_kubelet_file(host: Host, path: PurePosixPath, *, by_root_alone: bool =
 
 
 def _microk8s_group(host: Host) -> tuple[int, ...]:
-    """Return the number of the group of MicroK8s; nothing if this host has none."""
+    """Return the group id of `microk8s` as a tuple; empty if this host has no such group."""
     try:
         rows = [row.split(":") for row in host.read_text("/etc/group").splitlines()]
     except HostError:

@@ -1,8 +1,8 @@
-"""Looks whether somebody drains this node while it has trialboot's cordon.
+"""Detects whether somebody drains this node while it has trialboot's cordon.
 
-kubectl finds such a node cordoned already and sends nothing, but it evicts the pods, and each
-kubelet may list its own. A pod can be gone within a second: so a look also reads all that has
-happened to them since the look before. The API server remembers at least the last minute.
+kubectl finds such a node already cordoned and does not update it, but it evicts the pods, and each
+kubelet may list its own pods. A pod can be gone within a second, so each check also reads all pod
+events since the previous check. The API server remembers at least the last minute.
 """
 
 from collections.abc import Iterator, Mapping
@@ -22,23 +22,25 @@ _Table: TypeAlias = Mapping[str, Any]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PodsSeen:
-    """What a look at this node's pods leaves for the next one."""
+    """The state that one check of this node's pods stores for the next."""
 
     since: Timestamp
-    """When trialboot has cordoned the node, by the API server's clock. Who emptied the node before
-    that, for the reboot, has a cordon of his own."""
+    """When trialboot cordoned the node, by the API server's clock.
+
+    Whoever drained the node before that, for the reboot, has set their own cordon.
+    """
     version: str
-    """Of the list of pods: the next look asks for what came after it."""
+    """The `resourceVersion` of the list of pods. The next check requests the events after it."""
     evicted: bool = False
-    """Pods were evicted since trialboot has cordoned the node."""
+    """Pods were evicted since trialboot cordoned the node."""
     drained: bool = False
-    """And none was left that a drain would evict: one pod alone may have had to make room."""
+    """Pods were evicted and no evictable pod is left. One eviction may only have made room."""
 
 
 def look_at_pods(api: Api, node: str, before: PodsSeen | None, since: Timestamp) -> PodsSeen:
-    """Return what the pods of this node show by now. Raises `ClusterError`.
+    """Check the pods of this node for signs of a drain. Raises `ClusterError`.
 
-    `since` is for the first look, which has none before.
+    `since` is used only for the first check, when `before` is None.
     """
     since = before.since if before else since
     path = f"/api/v1/pods?fieldSelector=spec.nodeName%3D{node}"
@@ -58,7 +60,7 @@ def look_at_pods(api: Api, node: str, before: PodsSeen | None, since: Timestamp)
 
 
 def _changed(api: Api, path: str) -> Iterator[_Table]:
-    """Yield pods as each change has left them; one that is gone, as it was last."""
+    """Yield the state of a pod after each change; for a deleted pod, its last state."""
     for event in api.watch(path):
         what = table_of(event.get("object"))
         if event.get("type") == "ERROR":
@@ -67,7 +69,7 @@ def _changed(api: Api, path: str) -> Iterator[_Table]:
 
 
 def is_evicted(pod: _Table, since: Timestamp) -> bool:
-    """Return whether somebody has asked the pod to go elsewhere, as a drain does, since a time."""
+    """Return whether the pod was evicted through the API, as in a drain, at or after `since`."""
     conditions = _tables(table_of(pod.get("status")).get("conditions"))
     return any(
         condition.get("reason") == _EVICTION

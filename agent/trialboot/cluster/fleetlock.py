@@ -1,7 +1,7 @@
-"""Asks a FleetLock server for a slot before a reboot, and gives it back later.
+"""Asks a FleetLock server for a slot before a reboot, and releases it later.
 
-A request is sent once and no redirection is followed. An answer may be lost after the server has
-given the slot: whoever asked gives it back all the same.
+A request is sent once and no redirect is followed. An answer may be lost after the server has
+granted the slot, so a node that asked always releases it.
 """
 
 import http.client
@@ -24,9 +24,9 @@ from trialboot.core.words import Answer
 from trialboot.host.door import Host
 
 _SECONDS: Final = 5.0
-"""For each wait on the socket: to connect, for TLS, and for the answer. The reboot waits too."""
+"""The timeout of each wait on the socket: connect, TLS and answer. It also delays the reboot."""
 _MOST_BYTES: Final = 4096
-"""Of an answer; a longer one is not of this protocol."""
+"""The maximum size of an answer. A longer one is not a FleetLock answer."""
 
 
 def read_node_id(host: Host) -> str | Unknown:
@@ -46,7 +46,7 @@ def before_reboot(url: str, group: str, node: str) -> Permission:
 
 
 def steady_state(url: str, group: str, node: str) -> None:
-    """Give the slot back, if this node has one. Raises `ClusterAwayError`: try again later."""
+    """Release the slot, if this node has one. Raises `ClusterAwayError`: try again later."""
     try:
         why = why_kept(*_post(url, "/v1/steady-state", group, node))
     except (OSError, http.client.HTTPException) as error:
@@ -72,7 +72,7 @@ def _connection(server: LockServer) -> http.client.HTTPConnection:
     if not server.is_secure:
         return http.client.HTTPConnection(server.address, server.port, timeout=_SECONDS)
     context = ssl.create_default_context()
-    # Python 3.13 would refuse authorities without a key identifier; those before it take them.
+    # Python 3.13 would refuse authorities without a key identifier; older versions accept them.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     return http.client.HTTPSConnection(
         server.address, server.port, timeout=_SECONDS, context=context

@@ -1,4 +1,4 @@
-"""Parses the kubeconfig of a kubelet: the server, whom to trust, and who asks."""
+"""Parses the kubeconfig of a kubelet: the server, its authority, and the client's credential."""
 
 import base64
 import binascii
@@ -22,7 +22,7 @@ _LABEL: Final = regex(r"[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?", re.ASCII | re.IG
 _LONGEST_NAME: Final = 253
 _PLUGINS: Final = "client.authentication.k8s.io"
 _UNSPEAKABLE: Final = regex("[\0\ud800-\udfff]")
-"""What no argument of a program can hold."""
+"""Matches the characters that an argument of a program cannot contain."""
 
 Source: TypeAlias = PurePosixPath | bytes
 """PEM text: its path on the host, or the text itself (the `-data` keys)."""
@@ -31,7 +31,7 @@ _Table: TypeAlias = Mapping[str, Any]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Plugin:
-    """An `exec` stanza: the program that issues the credential, and what it is told."""
+    """An `exec` stanza: the program that issues the credential, and its input."""
 
     api_version: str
     command: str
@@ -39,7 +39,7 @@ class Plugin:
     arguments: tuple[str, ...] = ()
     environment: tuple[tuple[str, str], ...] = ()
     tells_cluster: bool = False
-    """Whether the program wants to know the cluster."""
+    """`provideClusterInfo`: whether the program receives the details of the cluster."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -54,7 +54,7 @@ class Kubeconfig:
     token: str | None
     token_file: PurePosixPath | None
     plugin: Plugin | None = None
-    """What issues token or certificate, where the kubeconfig has neither."""
+    """The program that issues a token or certificate, if the kubeconfig has neither."""
 
     def files(self) -> tuple[PurePosixPath, ...]:
         """Return all files that the kubeconfig refers to."""
@@ -65,11 +65,11 @@ class Kubeconfig:
 def parse_kubeconfig(text: str, base: PurePosixPath) -> Kubeconfig:
     """Parse the current context of a kubeconfig; relative paths are relative to `base`.
 
-    Raises `ClusterError`, without a word of a secret.
+    Raises `ClusterError`, whose message never contains a secret.
     """
     config = _load(text)
     kind = _optional(config, "kind") or "Config"
-    if kind != "Config":  # on OpenShift, the kubelet's settings have the name that kubeadm gives
+    if kind != "Config":  # OpenShift keeps the kubelet's settings at kubeadm's kubeconfig path
         raise NoKubeconfigError(
             f"this is a {kind:.100} and not the kubeconfig; set `kubeconfig` in the "
             "configuration to the file that the kubelet's option --kubeconfig names"
@@ -98,7 +98,7 @@ def parse_kubeconfig(text: str, base: PurePosixPath) -> Kubeconfig:
 
 
 class NoKubeconfigError(ClusterError):
-    """The file says that it is something else than a kubeconfig."""
+    """The file declares a kind other than a kubeconfig."""
 
 
 def _load(text: str) -> _Table:
@@ -162,7 +162,7 @@ def _is_address(server: str) -> bool:
 
 
 def _is_host(name: str) -> bool:
-    """Return whether this is an IP address, or a name that DNS can have."""
+    """Return whether this is an IP address or a valid DNS name."""
     try:
         ip_address(name.partition("%")[0])
     except ValueError:
@@ -203,7 +203,7 @@ def _items(stanza: _Table, key: str) -> list[Any]:
 
 
 def _word(value: object, key: str) -> str:
-    """Return a text that a program can be given."""
+    """Return a value as a string that can be passed to a program."""
     if not isinstance(value, str) or _UNSPEAKABLE.search(value):
         raise ClusterError(f"the kubeconfig's exec has a value in {key} that is no text")
     return value
@@ -227,7 +227,7 @@ def _table(value: object, what: str) -> _Table:
 
 
 def _text(table: _Table, key: str) -> str:
-    """Return a text that has to be there."""
+    """Return a required string."""
     value = _optional(table, key)
     if not value:
         raise ClusterError(f"the kubeconfig has no {key}")
@@ -235,7 +235,7 @@ def _text(table: _Table, key: str) -> str:
 
 
 def _optional(table: _Table, key: str) -> str | None:
-    """Return a text of printable characters; None if it is missing or empty."""
+    """Return a string of printable characters; None if it is missing or empty."""
     value = table.get(key)
     if value is None:
         return None

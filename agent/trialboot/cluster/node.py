@@ -1,7 +1,7 @@
 """Brings this Node to the desired state: cordon, condition and Events.
 
-Each kubelet is allowed these three writes. Where the Node says all of it already, one GET is all
-that is sent.
+Each kubelet is allowed these three writes. If the Node is already in the desired state, only one
+GET is sent.
 """
 
 import re
@@ -50,7 +50,7 @@ class NodeUpdate:
     cordoned: bool
     """The server's `spec.unschedulable`, whoever set it."""
     whose: str = ""
-    """Who else has cordoned the node, so that we do not undo it, and what ends it."""
+    """Who else has cordoned the node, and how to uncordon it. We do not undo such a cordon."""
     ready: bool | None = None
     """Whether the node is ready; None if the API server has no Ready condition."""
     notices: frozenset[str] = frozenset()
@@ -87,8 +87,8 @@ def deliver(
 ) -> NodeUpdate:
     """Write the cordon first, then the condition, then the Events that are not in `done`.
 
-    `boot` is the boot that runs; `is_drained` looks whether somebody has emptied the node while it
-    has our cordon. Raises `ClusterError` if the cordon fails. Later errors are returned as
+    `boot` is the running boot. `is_drained` checks whether somebody has drained the node while it
+    had our cordon. Raises `ClusterError` if the cordon fails. Later errors are returned as
     `trouble`.
     """
     node = _write_cordon(api, name, desired, boot, is_drained)
@@ -114,7 +114,7 @@ def deliver(
 
 
 def _with_words(desired: DesiredState, words: str) -> DesiredState:
-    """Return a desired state that says more, in its condition and in the Event of the same."""
+    """Append text to the message of a desired state, and to each Event with the same message."""
     notices = tuple(
         replace(notice, message=notice.message + words)
         if notice.message == desired.message
@@ -189,7 +189,7 @@ def event_body(node: str, notice: Notice) -> Body:
 def _user_name(api: Api) -> str:
     """Return the user name that the credential has in the cluster.
 
-    That of a client certificate is its common name, which costs no request.
+    For a client certificate this is its common name, which needs no request.
     """
     if common_name := api.common_name():
         return common_name
@@ -239,7 +239,7 @@ def _check_node(node: Body) -> Body:
 
 
 def _has_shape(value: object, shape: Any) -> bool:
-    """Return whether all parts that a shape names have its types, or are missing."""
+    """Return whether each part that `shape` names is either missing or of the same type."""
     if isinstance(shape, list):
         return isinstance(value, list) and all(_has_shape(item, shape[0]) for item in value)
     return isinstance(value, dict) and all(

@@ -1,8 +1,8 @@
-"""Takes a credential from the program that a kubeconfig names, as the kubelet does.
+"""Gets a credential from the program that a kubeconfig names, as the kubelet does.
 
-The program runs as root, so root alone may have been able to write it. It gets the environment
-that systemd gives the kubelet: its proxy, its PATH, its cloud profile. What it issues is kept for
-the workers that follow.
+The program runs as root, so it must be writable by root only. It gets the environment that systemd
+gives the kubelet: its proxy, its PATH, its cloud profile. The issued credential is cached for
+later workers.
 """
 
 import base64
@@ -27,15 +27,15 @@ from trialboot.host.door import Host
 from trialboot.host.files import write_durably
 
 KEPT: Final = "/run/trialboot/issued.json"
-"""In memory, for root alone: it holds a secret, and is gone with the boot."""
+"""The cached credential. It is secret: only root can read it, and a reboot clears it."""
 SECONDS: Final = 30.0
 HOME: Final = "/run/trialboot/plugin-home"
-"""Where plugins keep their caches: the sandbox has no other home folder that can be written."""
+"""Where plugins keep their caches: the sandbox has no other writable home folder."""
 
 _EARLY: Final = 60.0
-"""Seconds before its end from which it is not used any more."""
+"""Seconds before its expiry at which a credential is no longer used."""
 _WITHOUT_END: Final = 600.0
-"""Seconds for which one without an end is used."""
+"""Seconds for which a credential without an expiry is used."""
 _FRACTION: Final = regex(r"\.\d+")
 _SYSTEMD: Final = "org.freedesktop.systemd1"
 _PROPERTIES: Final = "org.freedesktop.DBus.Properties"
@@ -43,7 +43,7 @@ _UNITS: Final = ("kubelet.service", "snap.kubelet-eks.daemon.service")
 _SEARCH_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _MOST_BYTES: Final = 1 << 18
 _MOST_WORDS: Final = 1000
-"""Bytes of what it says on standard error, and of its exit code."""
+"""How much is kept of the end of the program's standard error, including its exit code."""
 _APART: Final = (
     # Standard output first; then a zero byte, the end of standard error, and the exit code.
     'exec 3>&1; said=$({ "$@" 2>&1 >&3 3>&-; echo " $?"; } | /usr/bin/tail -c "$0"); '
@@ -62,13 +62,13 @@ class Issued:
     """PEM text, as is the key."""
     key: str = ""
     asked: str = ""
-    """A hash of what the plugin was asked: another question has another answer."""
+    """A hash of the server and the `exec` stanza. The credential is reused only if they match."""
 
 
 def with_identity(host: Host, credential: Credential, *, anew: bool = False) -> Credential:
-    """Return the credential with what its plugin issues.
+    """Return the credential, completed by the token or certificate that its plugin issues.
 
-    What was issued before is used until its end, unless `anew`: the API server has refused it.
+    A cached one is used until it expires. Set `anew` if the API server has refused it.
     """
     kubeconfig = credential.kubeconfig
     if kubeconfig.plugin is None:
@@ -80,7 +80,7 @@ def with_identity(host: Host, credential: Credential, *, anew: bool = False) -> 
         output = run_plugin(host, kubeconfig.plugin, cluster)
         now = host.now().timestamp()
         issued = parse_issued(output, kubeconfig.plugin.api_version, now=now, asked=asked)
-        with suppress(OSError):  # where it cannot be kept, the next worker asks again
+        with suppress(OSError):  # if caching fails, the next worker runs the plugin again
             content = json.dumps(plain(issued)).encode()
             write_durably(host.path(KEPT), content, mode=0o600)
     complete = replace(
@@ -93,7 +93,7 @@ def with_identity(host: Host, credential: Credential, *, anew: bool = False) -> 
 
 
 def _cluster(host: Host, kubeconfig: Kubeconfig) -> dict[str, Any]:
-    """Return the cluster as `spec.cluster` of an `ExecCredential` has it."""
+    """Return the cluster in the format of `spec.cluster` of an `ExecCredential`."""
     authority = kubeconfig.ca
     if isinstance(authority, PurePosixPath):
         try:
@@ -109,7 +109,7 @@ def _cluster(host: Host, kubeconfig: Kubeconfig) -> dict[str, Any]:
 
 
 def parse_issued(output: bytes, api_version: str, *, now: float, asked: str = "") -> Issued:
-    """Parse an `ExecCredential`. Raises `ClusterError`, without a word of the secret."""
+    """Parse an `ExecCredential`. Raises `ClusterError`, which never quotes the secret."""
     try:
         answer = json.loads(output)
     except (ValueError, RecursionError):
@@ -131,7 +131,7 @@ def parse_issued(output: bytes, api_version: str, *, now: float, asked: str = ""
 
 
 def _load(host: Host, asked: str) -> Issued | None:
-    """Return what was issued to the same question, if it is still to be used."""
+    """Return the cached credential, if it was issued for the same request and has not expired."""
     try:
         kept = parse(Issued, json.loads(host.path(KEPT).read_bytes()))
     except (OSError, ValueError, RecursionError):
@@ -163,8 +163,8 @@ def _seconds(moment: str) -> float:
 def run_plugin(host: Host, plugin: Plugin, cluster: Mapping[str, Any]) -> bytes:
     """Run the program; return its standard output, which is secret.
 
-    Raises `ClusterAwayError` if it fails, as it does while it cannot reach what it asks, and
-    `ClusterError` if it cannot or must not be run.
+    Raises `ClusterAwayError` if it fails, as it does while its identity provider is unreachable,
+    and `ClusterError` if it cannot or must not be run.
     """
     of_kubelet = read_kubelet_environment(host)
     program = _find(host, plugin.command, of_kubelet.get("PATH", _SEARCH_PATH))
@@ -195,7 +195,7 @@ def run_plugin(host: Host, plugin: Plugin, cluster: Mapping[str, Any]) -> bytes:
 
 
 def _information(plugin: Plugin, cluster: Mapping[str, Any]) -> str:
-    """Return the `ExecCredential` that asks the program."""
+    """Return the `ExecCredential` that is passed to the program as its request."""
     spec: dict[str, Any] = {"interactive": False}
     if plugin.tells_cluster:
         spec["cluster"] = cluster
@@ -230,10 +230,10 @@ def _home(host: Host) -> str:
 
 
 def read_kubelet_environment(host: Host) -> dict[str, str]:
-    """Return the variables that the kubelet's unit sets; none if systemd does not say.
+    """Return the variables that the kubelet's unit sets; none if systemd does not answer.
 
-    Not from /proc/PID/environ: reading that takes the power to trace every process. Raises
-    `ClusterError` if others than root can write a file of variables.
+    /proc/PID/environ is not used, because reading it requires the capability to trace every
+    process. Raises `ClusterError` if anyone but root can write an environment file.
     """
     manager, interface = "/org/freedesktop/systemd1", f"{_SYSTEMD}.Manager"
     try:
@@ -250,7 +250,7 @@ def read_kubelet_environment(host: Host) -> dict[str, str]:
 
 
 def _pairs(settings: Iterable[Any]) -> dict[str, str]:
-    """Return `NAME=VALUE` texts as a table."""
+    """Return `NAME=VALUE` strings as a dict."""
     rows = (str(setting).partition("=") for setting in settings)
     return {name: value for name, _, value in rows}
 

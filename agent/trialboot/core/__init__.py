@@ -1,1 +1,1 @@
-"""What is decided: pure values and functions. No I/O, no clock, no log, no library."""
+"""The decision logic: pure values and functions, without I/O, clock, log or other libraries."""

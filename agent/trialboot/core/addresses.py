@@ -1,4 +1,4 @@
-"""Checks the settings that name others: targets of the active proof, and a FleetLock server."""
+"""Validates the settings that name other hosts: active proof targets and a FleetLock server."""
 
 from collections.abc import Callable, Iterator
 from typing import Any, Final
@@ -10,7 +10,7 @@ _MOST_TARGETS: Final = 16
 
 
 def against_address(key: str, value: Any) -> Iterator[tuple[str | None, str]]:
-    """Yield what is wrong with a value, each with the item of a list that has it."""
+    """Yield each error in a value, with the offending list item or None."""
     if key == "prove.targets":
         yield from _against_targets(value)
     if key == "fleet.lock" and value and (why := _against(parse_lock_server, value)):

@@ -1,6 +1,6 @@
-"""What differs by the processor's architecture: one row for each that trialboot knows.
+"""Defines what differs by processor architecture: one row for each supported architecture.
 
-On another one the boot is only observed, as far as nothing here is needed.
+On any other architecture the boot is only observed, as far as that needs no value from here.
 """
 
 import struct
@@ -12,26 +12,26 @@ from trialboot.core.dataclass import dataclass
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Machine:
-    """The virtual machine of a rehearsal, in the words of QEMU and of the kernel in it."""
+    """The virtual machine of a rehearsal: QEMU's options, and those of the guest kernel."""
 
     qemu: str = ""
-    """The program; empty if nothing can be rehearsed."""
+    """The name of the QEMU program; empty if rehearsals are not possible."""
     package: str = ""
-    """Debian's package of it."""
+    """The Debian package that contains it."""
     kind: str = ""
-    """For `-machine`."""
+    """The value of `-machine`."""
     emulated: str = ""
-    """The processor where there is no KVM."""
+    """The processor model to emulate without KVM."""
     console: str = ""
     """The kernel's name of the first serial port."""
     result: str = ""
-    """In the guest: the second serial port."""
+    """The device of the second serial port in the guest."""
     second_port: tuple[str, ...] = ()
-    """QEMU's words for the second serial port, whose character device is called `result`."""
+    """QEMU's arguments for the second serial port, whose character device is called `result`."""
     disk_controller: tuple[str, ...] = ()
-    """QEMU's words for the controller of SATA disks, where the machine has none by itself."""
+    """QEMU's arguments for a SATA controller, if the machine type has none built in."""
     words: str = ""
-    """More words for the kernel."""
+    """Additional kernel arguments."""
 
 
 _NO_GUEST: Final = Machine()
@@ -42,9 +42,9 @@ class Architecture:
     """One architecture."""
 
     name: str
-    """As uname(2) has it."""
+    """The name as in uname(2)."""
     efi: str = ""
-    """In the names of UEFI programs (`grubx64.efi`), and in boot entries."""
+    """The suffix in the names of UEFI programs (`grubx64.efi`), also used in boot entries."""
     pe: int = 0
     """The machine type in the header of UEFI programs."""
     grub: str = ""
@@ -52,17 +52,17 @@ class Architecture:
     libraries: str = ""
     """Debian's folder for libraries below /usr/lib."""
     linker: str = ""
-    """What `ldconfig -p` says of its libraries."""
+    """The tag that `ldconfig -p` prints for its libraries."""
     elf: int = 0
-    """The machine type in the header of programs for Linux."""
+    """The machine type in the ELF header."""
     exit: Callable[[int], bytes] = lambda _: b""
-    """Machine code that ends a program with an exit code."""
+    """Returns machine code that exits a program with the given exit code."""
     watchdogs: str = "ipmi_watchdog ..."
     """Modules of hardware watchdogs, as examples for people."""
     guest: Machine = _NO_GUEST
 
     def program(self, name: str) -> str:
-        """Return the name of a UEFI program, in small letters: `grub` is `grubx64.efi`."""
+        """Return the name of a UEFI program in lower case: `grub` becomes `grubx64.efi`."""
         return f"{name}{self.efi}.efi"
 
     @property
@@ -90,7 +90,7 @@ X86_64: Final = Architecture(
         console="ttyS0",
         result="/dev/ttyS1",
         second_port=("-serial", "chardev:result"),
-        # A guest that gets little time may look for its timer in vain.
+        # A guest that gets little CPU time may fail the kernel's timer check.
         words="no_timer_check",
     ),
 )
@@ -121,11 +121,11 @@ ARCHITECTURES: Final[Mapping[str, Architecture]] = {each.name: each for each in 
 BPF: Final[Mapping[str, int]] = {
     "x86_64": 321, "aarch64": 280, "ppc64le": 361, "s390x": 351, "riscv64": 280,
 }  # fmt: skip
-"""The number of bpf(2): the network is judged on more architectures than boots are."""
+"""The syscall number of bpf(2). The network is verified on more architectures than boots are."""
 KEXEC_FILE_LOAD: Final[Mapping[str, int]] = {"x86_64": 320}
-"""The number of kexec_file_load(2): Debian's kernels for arm64 lack it."""
+"""The syscall number of kexec_file_load(2). Debian's kernels for arm64 lack this call."""
 
 
 def architecture_of(name: str) -> Architecture:
-    """Return what is known of an architecture; almost nothing of one without a row."""
+    """Return the row of an architecture; for an unknown one, a row of defaults."""
     return ARCHITECTURES.get(name) or Architecture(name=name)

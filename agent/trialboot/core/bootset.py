@@ -29,12 +29,12 @@ class BootSet:
     firmware: str
     """The `tree_identity` of the firmware tree."""
     command_line: str
-    """The kernel's command line without the words that only name places (`plain_command_line`)."""
+    """The kernel's command line without arguments that only name places (`plain_command_line`)."""
     devicetree: str = ""
     """SHA-256 of the device tree that the entry loads; empty if the kernel gets the firmware's."""
 
     LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"devicetree"})
-    """Fields that records and fingerprint are without while they are empty, as up to 0.2.0."""
+    """Fields that records and the fingerprint omit while empty, to match releases up to 0.2.0."""
 
     @property
     def fingerprint(self) -> Fingerprint:
@@ -45,11 +45,11 @@ class BootSet:
 
 
 UNREAD: Final = BootSet(release="", kernel="", initrd="", modules="", firmware="", command_line="")
-"""What an entry loads that cannot be read as Linux: a memory test, the firmware's settings."""
+"""The boot set of an entry that cannot be read as Linux, such as memtest or firmware setup."""
 
 
 def initrd_identity(initrds: Sequence[str]) -> str:
     """Return one identity for all initrds of an entry, in the order in which they are loaded."""
-    if len(initrds) < 2:  # noqa: PLR2004  one is its own identity
+    if len(initrds) < 2:  # noqa: PLR2004  a single initrd is its own identity
         return "".join(initrds)
     return sha256("\n".join(initrds).encode())

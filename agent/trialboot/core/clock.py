@@ -1,4 +1,4 @@
-"""Decides whether a host's clock may end something that has an end.
+"""Decides whether a host's clock can be trusted to expire something, such as a hold.
 
 A node may boot with a clock that is years ahead, until it is synchronised.
 """
@@ -9,25 +9,25 @@ from typing import Final
 from trialboot.core.dataclass import dataclass
 
 JUMP: Final = 60.0
-"""Seconds by which a clock that nobody sets stays beside the time since the start."""
+"""The largest shift against the uptime, in seconds, that does not count as a jump of the clock."""
 EVEN: Final = 6 * 3600.0
-"""Seconds without a jump, after which a clock counts that nobody synchronises."""
+"""Seconds without a jump after which an unsynchronised clock is trusted."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClockRun:
-    """How the clock has run since a process first looked at it."""
+    """How the clock has run since a process first read it."""
 
     ahead: float
-    """By how many seconds it was before the time since the start, when it was looked at last."""
+    """The clock minus the uptime at the last reading, in seconds."""
     since: float
-    """Since when it has not jumped: in seconds since the start."""
+    """The uptime, in seconds, since which the clock has not jumped."""
     synchronised: bool = False
     """It was synchronised, and has not jumped since."""
 
 
 def follow(before: ClockRun | None, *, clock: float, monotonic: float) -> ClockRun:
-    """Return how the clock has run, with one more look at it."""
+    """Return the state of the clock after one more reading."""
     ahead = clock - monotonic
     if before is None or abs(ahead - before.ahead) > JUMP:
         return ClockRun(ahead=ahead, since=monotonic)
@@ -35,5 +35,5 @@ def follow(before: ClockRun | None, *, clock: float, monotonic: float) -> ClockR
 
 
 def is_right(run: ClockRun, *, monotonic: float) -> bool:
-    """Return whether the clock may end something."""
+    """Return whether the clock can be trusted to expire something."""
     return run.synchronised or monotonic - run.since >= EVEN

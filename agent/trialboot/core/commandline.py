@@ -1,34 +1,34 @@
-"""Reads the words of a kernel's command line."""
+"""Reads the arguments of a kernel's command line."""
 
 from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.regex import regex
 
-# vt.handoff= is a message of Ubuntu's GRUB to Plymouth: some entries have it, some do not.
+# vt.handoff= is a message from Ubuntu's GRUB to Plymouth: some entries have it, some do not.
 _NOT_PART: Final = ("BOOT_IMAGE=", "initrd=", "vt.handoff=", "trialboot.")
 _WORDS: Final = regex(r"""(?:\\["'\\]|"(?:\\.|[^"\\])*"|\S)+""")
-"""Matches a word of a command line, with the blanks that are in quotes."""
+"""Matches one argument of a command line, including spaces inside quotes."""
 
 
 def plain_command_line(command_line: str) -> str:
-    """Return a command line without the words by which boot loader and trialboot name places.
+    """Return a command line without the arguments by which boot loader and trialboot name places.
 
     `BOOT_IMAGE=` and `initrd=` name files, `trialboot.*` a kept boot set, `vt.handoff=` a screen.
-    They do not make another boot set. All other words do, and so does their order.
+    They are not part of a boot set's identity. All other arguments are, and so is their order.
     """
     words = _WORDS.findall(command_line)
     return " ".join(word for word in words if not word.startswith(_NOT_PART))
 
 
 def lost_words(before: str, after: str) -> tuple[str, ...]:
-    """Return the words of one command line that another one lacks."""
+    """Return the arguments of `before` that `after` lacks."""
     kept = _WORDS.findall(after)
     return tuple(word for word in _WORDS.findall(before) if word not in kept)
 
 
 def without_word(command_line: str, key: str) -> str:
-    """Return a command line without its words `key=`."""
+    """Return a command line without its `key=` arguments."""
     return " ".join(w for w in command_line.split() if not w.startswith(f"{key}="))
 
 

@@ -1,7 +1,7 @@
-"""Makes dataclasses whose methods are compiled when they are first needed.
+"""Creates dataclasses whose methods are compiled when they are first needed.
 
-The `dataclass` of the standard library compiles six methods for each class at import. That was a
-third of the time of a short command, which makes values of one class in four.
+The `dataclass` of the standard library compiles six methods for each class at import. That would
+take a third of the run time of a short command, which instantiates only one class in four.
 """
 
 import dataclasses
@@ -13,16 +13,16 @@ _METHODS: Final = ("__init__", "__repr__", "__eq__")
 _COMPARISONS: Final = ("__lt__", "__le__", "__gt__", "__ge__")
 
 if TYPE_CHECKING:
-    from dataclasses import dataclass as dataclass  # noqa: PLC0414  it works as that one
+    from dataclasses import dataclass as dataclass  # noqa: PLC0414  ours behaves the same
 else:
 
     def dataclass(*, frozen=False, slots=False, kw_only=False, order=False):
-        """Make a dataclass, as the standard library does if it has no slots."""
+        """Create a dataclass. Without `slots`, this is the standard library's decorator."""
         if not slots:
             return dataclasses.dataclass(frozen=frozen, kw_only=kw_only, order=order)
 
         def decorate(kind):
-            kind.__doc__ = kind.__doc__ or kind.__name__  # or the library would compile a text
+            kind.__doc__ = kind.__doc__ or kind.__name__  # avoids a slow generated docstring
             made = dataclasses.dataclass(
                 kind, init=False, repr=False, eq=False, slots=True, kw_only=kw_only
             )
@@ -54,10 +54,10 @@ class _Method:
 
 
 def _make_init(kind: Any, name: str) -> Any:
-    """Compile the method that sets the fields, past `_refuse`.
+    """Compile `__init__`, which sets the fields without going through `_refuse`.
 
-    For a frozen class the standard library would compile two more, which `_refuse` replaces.
-    Each field is a parameter: none of ours has `init=False`.
+    For a frozen class the standard library would compile two more methods, which `_refuse`
+    replaces. Each field is a parameter: none of ours has `init=False`.
     """
     fields = dataclasses.fields(kind)
     names: dict[str, Any] = {"set_field": object.__setattr__, "MISSING": MISSING}
@@ -86,7 +86,7 @@ def _make_init(kind: Any, name: str) -> Any:
 
 
 def _defaults(fields: Iterable[dataclasses.Field[Any]]) -> dict[str, Any]:
-    """Return the defaults of parameters; `MISSING` for a value that is made anew each time."""
+    """Return the defaults of parameters; `MISSING` for a field with a default factory."""
     return {
         field.name: field.default
         for field in fields
@@ -95,11 +95,11 @@ def _defaults(fields: Iterable[dataclasses.Field[Any]]) -> dict[str, Any]:
 
 
 def _make_other(kind: Any, name: str) -> Any:
-    """Compile a method by the standard library."""
+    """Compile a method with the standard library."""
     made = dataclasses.make_dataclass(
         kind.__name__,
         [(field.name, field.type, field) for field in dataclasses.fields(kind)],
-        namespace={"__doc__": kind.__doc__},  # or the library would compile a text
+        namespace={"__doc__": kind.__doc__},  # avoids a slow generated docstring
         init=False,
         repr=name == "__repr__",
         eq=name in {"__eq__", *_COMPARISONS},
@@ -114,6 +114,6 @@ def _refuse(_value: object, name: str, *_new: object) -> None:
 
 
 def _restore(value: object, state: tuple[None, dict[str, Any]]) -> None:
-    """Set the fields of a copy: copy and pickle make one without `__init__`."""
+    """Set the fields of a copy: copy and pickle create it without `__init__`."""
     for name, content in state[1].items():
         object.__setattr__(value, name, content)

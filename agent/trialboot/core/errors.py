@@ -1,6 +1,6 @@
 """Defines the errors that trialboot raises, and their exit codes.
 
-The codes are those of sysexits.h(3), if it has one: 69 unavailable, 74 I/O, 75 try again, 77 no
+The codes come from sysexits.h(3) where one fits: 69 unavailable, 74 I/O, 75 try again, 77 no
 permission, 78 configuration.
 """
 
@@ -18,7 +18,7 @@ class HostError(TrialbootError):
 
 
 class RebootDelayedError(HostError):
-    """The reboot waits for the work of others, which would be cut off."""
+    """The reboot is delayed, because it would interrupt another program's work."""
 
 
 class ConfigError(TrialbootError):
@@ -44,16 +44,16 @@ class NotGivenBackError(LoaderError):
 
 
 class VaultError(TrialbootError):
-    """A boot set could not be kept whole, or has changed since."""
+    """A boot set could not be kept intact, or has changed since."""
 
     exit_code = 74
 
 
 class VaultRoomError(VaultError):
-    """There is no room to keep a boot set. No part of it was left in the vault.
+    """There is no space to keep a boot set. No part of it was left in the vault.
 
-    `place` is a folder on the file system that is full, and `lacks` how many free bytes it had too
-    few; both are empty if the vault itself is as large as it may be.
+    `place` is a folder on the file system that is full, and `lacks` is the number of bytes missing
+    there. Both are empty if the vault has reached its own size limit.
     """
 
     def __init__(self, why: str, place: str = "", lacks: int = 0) -> None:
@@ -71,8 +71,8 @@ class ClusterError(TrialbootError):
 class RefusedError(ClusterError):
     """The API server refuses a request by its rules, and will until somebody changes them.
 
-    This is 403 (no right), 422 (an admission policy) and every other answer that is no success,
-    and for which waiting is no cure. Ask rarely.
+    This covers 403 (no permission), 422 (an admission policy) and every other error that waiting
+    does not fix. Retry rarely.
     """
 
 

@@ -1,4 +1,4 @@
-"""Defines the facts about a host that the daemon needs too, and `Unknown(why)` for the others."""
+"""Defines the facts about a host that the daemon also needs, and `Unknown(why)`."""
 
 from typing import NewType
 
@@ -38,7 +38,7 @@ class ProgramSize:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ApiServer:
-    """The API server as the Node object's worker has met it in this boot."""
+    """The API server as the node worker has seen it in this boot."""
 
     address: str
     answered: bool

@@ -12,9 +12,9 @@ class Tree:
 
     files: tuple[tuple[str, str], ...]
     newest_change: int = 0
-    """The latest ctime in the tree, in Unix seconds. The mtime is that inside the package."""
+    """The latest ctime in the tree, in Unix seconds. The mtime comes from the package."""
     links: tuple[tuple[str, str], ...] = ()
-    """Those of `files` that are symbolic links, with the text of their target."""
+    """The entries of `files` that are symbolic links, with the text of their target."""
 
 
 def tree_identity(tree: Tree) -> str:

@@ -1,6 +1,6 @@
-"""Decides which files a host without trialboot's package gets, and what happens to each.
+"""Decides which files to install on a host without trialboot's package, and what happens to each.
 
-The wheel has these files below the paths that they have in the repository.
+The wheel contains these files under the same paths as the repository.
 """
 
 from collections.abc import Iterable, Mapping
@@ -23,11 +23,11 @@ class Placement:
     source: str
     """A folder of the wheel."""
     files: str
-    """The names of files in it, as a pattern; `**/*` stands for all, also in folders below."""
+    """A pattern for the file names in it; `**/*` matches all files, including subfolders."""
     target: str
-    """A folder of the host. It may be a pattern, for all folders that exist."""
+    """A folder of the host, or a pattern that selects all matching folders that exist."""
     needs: str = ""
-    """A folder that a host has if something there reads these files."""
+    """A folder that must exist, as a sign that the host has a program that reads these files."""
 
 
 _OURS: Final = "/usr/lib/trialboot"
@@ -94,15 +94,15 @@ CHECK_FOLDERS: Final = (
     *(f"/etc/trialboot/checks.d/{name}.d" for name in ("required", "wanted")),
     "/etc/trialboot/notify.d",
 )
-"""Made empty, for the operator's own checks and notifiers."""
+"""Folders that are created empty, for the operator's own checks and notifiers."""
 
 _JSON_MODE: Final = (5, 2, 6, 2)
 
 
 def has_json_mode(version: str) -> bool:
-    """Return whether this version of dnf5's actions plugin knows the word `mode`.
+    """Return whether this version of dnf5's actions plugin knows the option `mode`.
 
-    An older one refuses every run of dnf5 for it.
+    With an older version, that option makes every run of dnf5 fail.
     """
     return tuple(int(part) for part in version.split(".") if part.isdecimal()) >= _JSON_MODE
 
@@ -113,17 +113,17 @@ class FileChanges:
 
     write: tuple[str, ...]
     remove: tuple[str, ...]
-    """An earlier installation wrote them, and this one has them no more."""
+    """Files that an earlier installation wrote and this one no longer has."""
     left: tuple[str, ...]
-    """They are not as we wrote them: somebody else did, or has changed them since."""
+    """Files that are left alone, because somebody else wrote or changed them."""
     listed: Digests
-    """All files of ours afterwards."""
+    """All our files after the installation."""
 
 
 def plan(wanted: Mapping[str, str], present: Mapping[str, str], listed: Digests) -> FileChanges:
-    """Return what is to be done.
+    """Return the changes that an installation must make.
 
-    `wanted` and `present` have the SHA-256 of each file; `present` also those that are listed.
+    `wanted` and `present` map paths to their SHA-256. `present` also covers the files in `listed`.
     """
     old = {path: digest for path, digest in present.items() if digest != wanted.get(path)}
     ours = {path for path, digest in old.items() if digest in listed.get(path, ())}
@@ -140,7 +140,7 @@ def plan(wanted: Mapping[str, str], present: Mapping[str, str], listed: Digests)
 
 
 def both(one: Digests, other: Digests) -> Digests:
-    """Return the files of two lists, each with all that was written there."""
+    """Merge two lists of files, keeping all digests of each path."""
     paths = sorted({*one, *other})
     return {path: one.get(path, frozenset()) | other.get(path, frozenset()) for path in paths}
 
@@ -151,7 +151,7 @@ _FOLDER: Final = "folder"
 def format_list(files: Digests, folders: Iterable[str]) -> str:
     """Return the text of a list, which packaging/local/remove-local-files reads as well.
 
-    The folders are those that we made. They come last, the deepest first, for `rmdir`.
+    `folders` are the folders that we created. They come last, the deepest first, for `rmdir`.
     """
     rows = [(digest, path) for path in sorted(files) for digest in sorted(files[path])]
     rows += [(_FOLDER, folder) for folder in sorted(folders, key=lambda f: (-f.count("/"), f))]

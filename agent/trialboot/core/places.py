@@ -1,4 +1,4 @@
-"""Names the folders of the daemon, and the file by which everybody else knows its state."""
+"""Names the folders of the daemon, and the file in which it publishes its state."""
 
 from typing import Final
 

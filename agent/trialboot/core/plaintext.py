@@ -1,8 +1,8 @@
 """Makes text safe to show, whoever has written it.
 
-Much of what trialboot tells comes from others: reasons that people type, names of links, titles of
-boot menus, answers of servers. It is stored as it came. On its way out all text passes through
-here, so that nothing in it steers a terminal, adds a line to a log or turns the writing around.
+Much of trialboot's output comes from elsewhere: reasons that people type, names of links, titles
+of boot menus, answers of servers. It is stored as received. All output passes through this module,
+so that no text can control a terminal, add a line to a log or reverse the writing direction.
 """
 
 import json
@@ -13,11 +13,11 @@ from trialboot.core.regex import regex
 
 _QUOTED: Final = regex("«([^»]*)»")
 _LONGEST: Final = 1000
-"""Characters of a reason. It is told again at each login, and stored with each step of a trial."""
+"""The maximum characters of a reason. It is shown at each login and stored with each decision."""
 _JOINERS: Final = "\N{ZERO WIDTH NON-JOINER}\N{ZERO WIDTH JOINER}"
 """Persian, Hindi and many emoji are written with them."""
 _FOREIGN_BYTES: Final = range(0xDC80, 0xDD00)
-"""What Python makes of bytes that are no UTF-8 (PEP 383)."""
+"""The surrogates by which Python represents bytes that are not UTF-8 (PEP 383)."""
 
 
 def one_line(text: str) -> str:
@@ -26,9 +26,9 @@ def one_line(text: str) -> str:
 
 
 def visible(text: str, kept: str = "") -> str:
-    """Return a text with an escape for each character that cannot be shown, but those in `kept`.
+    """Return a text with an escape for each unprintable character that is not in `kept`.
 
-    Those are control characters, halves of characters, and marks that turn the writing around.
+    This covers control characters, lone surrogates, and marks that change the writing direction.
     """
     if text.isprintable():
         return text
@@ -37,7 +37,7 @@ def visible(text: str, kept: str = "") -> str:
 
 
 def with_plain_quotes(line: str) -> str:
-    """Return a line with ASCII quotes for «these»: people copy what stands in them."""
+    """Return a line with ASCII quotes instead of «these», because people copy the quoted text."""
     return _QUOTED.sub(_in_plain_quotes, line)
 
 
@@ -47,7 +47,7 @@ def _in_plain_quotes(found: re.Match[str]) -> str:
 
 
 def as_json(value: Any, indent: int | None = None) -> str:
-    """Return JSON that is safe to show, too. Who parses it gets the value unchanged."""
+    """Return JSON that is also safe to show. Parsing it returns the value unchanged."""
     text = json.dumps(value, ensure_ascii=False, indent=indent)
     if text.replace("\n", "").isprintable():
         return text
@@ -55,7 +55,7 @@ def as_json(value: Any, indent: int | None = None) -> str:
 
 
 def typed(text: str) -> str:
-    """Return what a person gives for a reason as one line, cut where nobody reads on."""
+    """Return a reason that a person typed as one line, truncated if it is too long."""
     line = one_line(text[:_LONGEST])
     return line if len(text) <= _LONGEST else f"{line} ..."
 

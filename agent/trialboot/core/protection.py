@@ -10,7 +10,7 @@ _BEST_FIRST: Final = tuple(Level)
 
 
 def is_below(level: Level, least: Level) -> bool:
-    """Return whether a level is lower than the least one that is asked for."""
+    """Return whether a level is lower than the required minimum."""
     return _BEST_FIRST.index(level) > _BEST_FIRST.index(least)
 
 
@@ -22,7 +22,7 @@ class Protection:
     reasons: tuple[str, ...] = ()
     """Why the level is not higher. The operator can act on each reason."""
     notes: tuple[str, ...] = ()
-    """What does not lower the level, but is good to know."""
+    """Remarks that do not lower the level, but are good to know."""
     against_once: tuple[str, ...] = ()
     """Why no one-shot can be relied on; empty if one can."""
     carrier: str = ""
@@ -30,7 +30,7 @@ class Protection:
 
 
 def against_least(protection: Protection | Unknown, least: Level) -> tuple[str, ...]:
-    """Return why a host does not reach the least protection that its operator asks for."""
+    """Return why a host does not reach the minimum protection that its operator requires."""
     if isinstance(protection, Unknown):
         return (f"what this host can survive is not known: {protection.why}",)
     if protection.level is Level.NONE:

@@ -47,9 +47,10 @@ def plain(value: object) -> Any:
 
 
 def shallow(value: Any) -> Any:
-    """Return what JSON has for a dataclass or a set, whose own values are still as they were.
+    """Convert a dataclass or a set to a JSON value, without converting the values inside it.
 
-    For `json.dumps(value, default=shallow)`, which a record of thousands of rows needs to be fast.
+    It is meant for `json.dumps(value, default=shallow)`, which is fast enough for a record with
+    thousands of rows.
     """
     if isinstance(value, frozenset):
         return list(value)
@@ -69,7 +70,7 @@ def stored_keys(kind: Any) -> Mapping[str, str]:
 
 
 def stored_name(kind: type) -> str:
-    """Return the name that records have for a class."""
+    """Return the name under which a class is stored in records."""
     name: str = getattr(kind, "STORED_AS", kind.__name__)
     return name
 
@@ -101,7 +102,7 @@ def _reader_of(kind: Any) -> _Reader:
 
 
 def _underlying(kind: Any) -> Any:
-    return getattr(kind, "__supertype__", kind)  # for a NewType, the type that it is made from
+    return getattr(kind, "__supertype__", kind)  # the base type of a NewType
 
 
 def _enum_reader(kind: type[Enum]) -> _Reader:

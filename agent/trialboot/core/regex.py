@@ -1,6 +1,6 @@
-"""Makes regular expressions that are compiled when they are first used.
+"""Creates regular expressions that are compiled when they are first used.
 
-A short command uses one in four of those that it imports.
+A short command uses only one in four of the expressions that it imports.
 """
 
 import re
@@ -10,8 +10,8 @@ if TYPE_CHECKING:
     regex = re.compile
 else:
 
-    class regex:  # noqa: N801  it is called as `re.compile` is
-        """A regular expression with the methods of the one that `re.compile` returns."""
+    class regex:  # noqa: N801  it is called like `re.compile`
+        """A lazily compiled regular expression with the methods of `re.Pattern`."""
 
         def __init__(self, text, flags=0):
             self._made_from = text, flags

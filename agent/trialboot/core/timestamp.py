@@ -1,15 +1,15 @@
-"""Defines times as records have them: RFC 3339, UTC, seconds, ending in Z."""
+"""Defines the time format of records: RFC 3339, UTC, seconds, ending in Z."""
 
 from datetime import datetime, timezone
 from typing import Final, NewType
 
 Timestamp = NewType("Timestamp", str)
 NEVER: Final = Timestamp("")
-"""Instead of a time that has not come, or that nobody knows."""
+"""The placeholder for an event that has not happened, or whose time is unknown."""
 
 
 def timestamp_of(moment: datetime) -> Timestamp:
-    """Return a moment as records have it. One without a time zone is in UTC."""
+    """Return a moment in the format of records. A moment without a time zone is read as UTC."""
     aware = moment if moment.tzinfo else moment.replace(tzinfo=timezone.utc)
     utc = aware.astimezone(timezone.utc).replace(microsecond=0, tzinfo=None)
     return Timestamp(f"{utc.isoformat()}Z")

@@ -1,6 +1,6 @@
-"""Defines the words that records, the state file and screens have in common.
+"""Defines the terms that records, the state file and screens have in common.
 
-A command that only reads the state needs nothing else of the core.
+A command that only reads the state needs nothing else from the core.
 """
 
 from typing import Final
@@ -10,7 +10,7 @@ from trialboot.core.language import Word
 KNOWN_GOOD: Final = "trialboot-known-good"
 """The id of the known-good's entry in the boot menu."""
 WAITS_FOR_CONTRACT: Final = "it waits for this node's contract"
-"""How an obstacle begins that ends by itself, as soon as a contract is learned."""
+"""The prefix of an obstacle that disappears as soon as a contract is learned."""
 SHOWN_DIGITS: Final = 12
 
 
@@ -73,7 +73,7 @@ class Risk(Word):
     DANGER = "danger"
     """Something that this host uses will be missing, or something else will boot."""
     CAUTION = "caution"
-    """Something that this host uses will be a different one."""
+    """Something that this host uses will be different."""
     NOTICE = "notice"
     """This host is not known to use it."""
 
@@ -86,27 +86,27 @@ class Answer(Word):
     FAILED = "failed"
     """It has failed on another node."""
     AWAY = "away"
-    """The fleet was not reached. That is a no."""
+    """The fleet was not reached. This counts as a refusal."""
     OFF = "off"
     """This cluster has no board: each node decides for itself."""
 
 
 class Said(Word):
-    """What a node says of a candidate. The board has these words: never rename one."""
+    """What a node reports about a candidate. The board stores these names: never rename one."""
 
     NEXT = "next"
-    """It may be rebooted soon, and asks others to wait. It blocks nobody who reboots."""
+    """The node may be rebooted soon, and asks others to wait. This blocks no actual reboot."""
     TRYING = "trying"
     SOUND = "sound"
     WORSE = "worse"
     REFUSED = "refused"
-    """A rehearsal refused it, without a boot. A `sound` of a node alike outweighs it."""
+    """A rehearsal refused it, without a boot. A `sound` from the same cohort outweighs this."""
 
 
 def read_as(name: str) -> str:
-    """Return the name of a phase, or of the end of a boot, as people read it.
+    """Return the name of a phase, or of the end of a boot, for display to people.
 
-    JSON, metrics and records keep the released one.
+    JSON, metrics and records keep the released name.
     """
     return "failed" if name == Phase.CONDEMNED else str(name)
 
