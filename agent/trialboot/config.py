@@ -24,25 +24,25 @@ PATH: Final = "/etc/trialboot/trialboot.toml"
 DROP_INS: Final = "/etc/trialboot/trialboot.d"
 DISARMED: Final = f"{DROP_INS}/zz-disarmed.toml"
 """Written by «trialboot disarm» where another file would keep this host armed."""
-_LONGEST_VERIFY: Final = 900.0
+_MAX_VERIFY_SECONDS: Final = 900.0
 """The upper limit of the verification's times, in seconds.
 
 systemd stops trialboot-verify.service after 30 minutes, and then there is no verdict. In addition
 to the deadline, the service needs `OVERTIME` and a last round of the operator's checks and of the
 active proof.
 """
-_SHORTEST_INTERVAL: Final = 1.0
+_MIN_INTERVAL_SECONDS: Final = 1.0
 """In seconds. Each sample reads netlink, systemd and the journal, so more only load the node."""
 _LIMITS: Final[Mapping[str, tuple[float, float]]] = {
-    "verify.minimum_settle_seconds": (0.0, _LONGEST_VERIFY),
-    "verify.settle_seconds": (0.0, _LONGEST_VERIFY),
-    "verify.deadline_seconds": (0.0, _LONGEST_VERIFY),
-    "verify.interval_seconds": (_SHORTEST_INTERVAL, _LONGEST_VERIFY),
+    "verify.minimum_settle_seconds": (0.0, _MAX_VERIFY_SECONDS),
+    "verify.settle_seconds": (0.0, _MAX_VERIFY_SECONDS),
+    "verify.deadline_seconds": (0.0, _MAX_VERIFY_SECONDS),
+    "verify.interval_seconds": (_MIN_INTERVAL_SECONDS, _MAX_VERIFY_SECONDS),
     "verify.check_seconds": (1.0, math.inf),
     "prove.seconds": (1.0, 30.0),
 }
-_NAMES: Final = frozenset({"verify.units", "verify.processes"})
-_ADDRESSES: Final = ("prove.targets", "fleet.lock", "fleet.group")
+_NAME_LIST_KEYS: Final = frozenset({"verify.units", "verify.processes"})
+_ADDRESS_KEYS: Final = ("prove.targets", "fleet.lock", "fleet.group")
 _UNIT_SUFFIXES: Final = tuple(
     f".{kind}"
     for kind in (
@@ -283,10 +283,10 @@ def parse_settings(document: Document) -> tuple[dict[str, Any], list[Mistake]]:
     values, mistakes = read_settings(Config, document)
     for key, value in tuple(values.items()):
         place = tuple(key.split("."))
-        for item, why in _against(key, value):
+        for item, why in _against_value(key, value):
             mistakes.append(Mistake(document.line_of(place, item), why))
             values.pop(key, None)
-    for key in _NAMES & values.keys():
+    for key in _NAME_LIST_KEYS & values.keys():
         values[key] = tuple(filter(None, values[key]))  # ignore empty names: 0.1.0 accepted them
     if units := values.get("verify.units"):  # as in systemctl, a service needs no suffix
         values["verify.units"] = tuple(
@@ -295,13 +295,13 @@ def parse_settings(document: Document) -> tuple[dict[str, Any], list[Mistake]]:
     return values, sorted([*document.mistakes, *mistakes])
 
 
-def _against(key: str, value: Any) -> Iterator[tuple[str | None, str]]:
+def _against_value(key: str, value: Any) -> Iterator[tuple[str | None, str]]:
     """Yield each error in a value of the right type, with the offending list item or None."""
     least, most = _LIMITS.get(key, (0.0, math.inf))
     if isinstance(value, float) and not least <= value <= most:
         limits = f"{least:.0f} or more" if most == math.inf else f"from {least:.0f} to {most:.0f}"
         yield None, f"{key} must be {limits}"
-    if key in _ADDRESSES:
+    if key in _ADDRESS_KEYS:
         from trialboot.core.addresses import against_address  # noqa: PLC0415  few hosts set one
 
         yield from against_address(key, value)

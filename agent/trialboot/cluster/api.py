@@ -42,9 +42,9 @@ SOCKET_SECONDS: Final = 10.0
 """The timeout of each wait for the API server."""
 _PATIENCE: Final = 4
 """The total wait for an overloaded server or for other clients, as a multiple of the timeout."""
-_MOST_DIGITS: Final = 6
+_MAX_RETRY_AFTER_DIGITS: Final = 6
 """The number of digits of a Retry-After header that are read."""
-_SERVER_LIMIT: Final = "5s"
+_SERVER_TIMEOUT: Final = "5s"
 _BODY_CAP: Final = 16 * 1024 * 1024
 """The maximum bytes of an answer: enough for a large node's pods and a minute of their events."""
 _MESSAGE_CAP: Final = 300
@@ -178,7 +178,7 @@ class Api:
         if credential.kubeconfig.plugin:
             from trialboot.cluster.plugin import with_identity  # noqa: PLC0415  only clouds use it
 
-            credential = with_identity(self._host, credential, anew=is_refused)
+            credential = with_identity(self._host, credential, refresh=is_refused)
         self._credential = credential
 
     def _exchange(self, method: str, path: str, body: Body | None, kind: str) -> Response:
@@ -239,7 +239,7 @@ def _again_in(status: int, retry_after: str) -> float:
     """Return `Response.again_in`, for a server that is overloaded, starting or shutting down."""
     if status not in {http.client.TOO_MANY_REQUESTS, http.client.SERVICE_UNAVAILABLE}:
         return 0.0
-    digits = retry_after.strip()[:_MOST_DIGITS]
+    digits = retry_after.strip()[:_MAX_RETRY_AFTER_DIGITS]
     return max(1.0, float(digits)) if digits.isascii() and digits.isdecimal() else 0.0
 
 
@@ -320,7 +320,7 @@ def _headers(host: Host, kubeconfig: Kubeconfig) -> dict[str, str]:
 
 
 def _with_query(method: str, path: str) -> str:
-    query = {"timeout": _SERVER_LIMIT}
+    query = {"timeout": _SERVER_TIMEOUT}
     if method != "GET":
         query["fieldManager"] = MANAGER
     return f"{path}{'&' if '?' in path else '?'}{urlencode(query)}"

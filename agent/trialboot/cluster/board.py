@@ -26,7 +26,7 @@ SPREAD: Final = 8.0
 _POLICIES_SINCE: Final = (1, 30)
 _PATH: Final = f"/api/v1/namespaces/{NAMESPACE}/configmaps/{NAME}"
 _BOARD: Final = f"the board (ConfigMap {NAME} in {NAMESPACE})"
-_NO_RIGHT: Final = ' resource "configmaps" in API group '
+_RBAC_DENIAL: Final = ' resource "configmaps" in API group '
 """Only RBAC's «cannot» message contains this. Other refusals come from an admission policy."""
 
 
@@ -51,11 +51,11 @@ def write_entry(api: Api, board: Board, node: str, entry: Entry | None) -> Board
         )
     data = {entry_key(node): None if entry is None else entry_text(entry)}
     try:
-        return _swap(api, board.version, data)
+        return _compare_and_swap(api, board.version, data)
     except ClusterAwayError:
-        now = _check_is_there(read_board(api))  # find out whether the write arrived
+        now = _require_board(read_board(api))  # find out whether the write arrived
     if now.version == board.version:  # it did not; a version accepts at most one write
-        return _swap(api, board.version, data)
+        return _compare_and_swap(api, board.version, data)
     found = now.entry_of(node)
     if (found and entry_text(found)) == (entry and entry_text(entry)):
         return now
@@ -102,12 +102,12 @@ def _leading_number(text: object) -> int:
     return int(digits)
 
 
-def _swap(api: Api, version: str, data: Mapping[str, str | None]) -> Board:
+def _compare_and_swap(api: Api, version: str, data: Mapping[str, str | None]) -> Board:
     patch = {"metadata": {"resourceVersion": version}, "data": dict(data)}
-    return _check_is_there(_parse_answer("write", api.request("PATCH", _PATH, patch, MERGE)))
+    return _require_board(_parse_answer("write", api.request("PATCH", _PATH, patch, MERGE)))
 
 
-def _check_is_there(board: Board | None) -> Board:
+def _require_board(board: Board | None) -> Board:
     if board is None:
         raise ConflictError(f"{_BOARD} was deleted after it was read")
     return board
@@ -129,7 +129,7 @@ def _parse_answer(verb: str, answer: Response) -> Board | None:
     """Return the board as it is after the request to read or write it; None if there is none."""
     if _is_missing(answer):
         return None
-    if answer.status == http.client.FORBIDDEN and _NO_RIGHT in answer.message:
+    if answer.status == http.client.FORBIDDEN and _RBAC_DENIAL in answer.message:
         raise RefusedError(
             f"nodes have no right to {verb} {_BOARD}: apply the Role and RoleBinding of "
             f"trialboot's fleet.yaml; the API server says: {answer.message}"

@@ -35,7 +35,7 @@ KNOWN_PATHS: Final = (
 )
 CURRENT: Final = PurePosixPath("/var/lib/kubelet/pki/kubelet-client-current.pem")
 """The kubelet's newest certificate and key in one file, which is a link."""
-_MOST_BYTES: Final = 1 << 18
+_MAX_BYTES: Final = 1 << 18
 """The maximum size of a kubeconfig.
 
 One with inline certificates has 10 KiB, and PyYAML takes seconds for a megabyte.
@@ -67,12 +67,12 @@ def find_kubeconfig(host: Host, configured: str | None = None) -> PurePosixPath:
 
     Two known paths that link to the same file count as one.
     """
-    path = PurePosixPath(_only_one(host) if configured is None else configured)
+    path = PurePosixPath(_find_known_path(host) if configured is None else configured)
     check_kubelet_file(host, path)
     return path
 
 
-def _only_one(host: Host) -> str:
+def _find_known_path(host: Host) -> str:
     present = [path for path in KNOWN_PATHS if host.exists(path)]
     if _K0S_DIRECT in present:
         present = [path for path in present if path != _K0S]
@@ -153,12 +153,12 @@ def read_certificate(host: Host, source: Source) -> Certificate:
 def _read(host: Host, path: PurePosixPath) -> str:
     try:
         with host.path(str(path)).open("rb") as file:
-            raw = file.read(_MOST_BYTES + 1)
+            raw = file.read(_MAX_BYTES + 1)
         text = raw.decode()
     except (OSError, UnicodeDecodeError) as error:
         raise ClusterError(f"{path} cannot be read: {error}") from error
-    if len(raw) > _MOST_BYTES:
-        raise ClusterError(f"{path} is larger than {_MOST_BYTES} bytes, and no kubeconfig is")
+    if len(raw) > _MAX_BYTES:
+        raise ClusterError(f"{path} is larger than {_MAX_BYTES} bytes, and no kubeconfig is")
     return text
 
 

@@ -23,9 +23,9 @@ from trialboot.core.fleet.fleetlock import (
 from trialboot.core.words import Answer
 from trialboot.host.door import Host
 
-_SECONDS: Final = 5.0
+_TIMEOUT: Final = 5.0
 """The timeout of each wait on the socket: connect, TLS and answer. It also delays the reboot."""
-_MOST_BYTES: Final = 4096
+_MAX_BYTES: Final = 4096
 """The maximum size of an answer. A longer one is not a FleetLock answer."""
 
 
@@ -42,7 +42,7 @@ def before_reboot(url: str, group: str, node: str) -> Permission:
     try:
         return parse_permission(*_post(url, "/v1/pre-reboot", group, node))
     except (OSError, http.client.HTTPException) as error:
-        return Permission(answer=Answer.AWAY, why=_tell(url, error))
+        return Permission(answer=Answer.AWAY, why=_describe_error(url, error))
 
 
 def steady_state(url: str, group: str, node: str) -> None:
@@ -50,7 +50,7 @@ def steady_state(url: str, group: str, node: str) -> None:
     try:
         why = why_kept(*_post(url, "/v1/steady-state", group, node))
     except (OSError, http.client.HTTPException) as error:
-        raise ClusterAwayError(_tell(url, error)) from error
+        raise ClusterAwayError(_describe_error(url, error)) from error
     if why:
         raise ClusterAwayError(f"the FleetLock server did not take the slot back: {why}")
 
@@ -62,7 +62,7 @@ def _post(url: str, path: str, group: str, node: str) -> tuple[int, bytes]:
     try:
         connection.request("POST", server.path + path, request_body(group, node), HEADERS)
         response = connection.getresponse()
-        return response.status, response.read(_MOST_BYTES)
+        return response.status, response.read(_MAX_BYTES)
     finally:
         connection.close()
 
@@ -70,16 +70,16 @@ def _post(url: str, path: str, group: str, node: str) -> tuple[int, bytes]:
 def _connection(server: LockServer) -> http.client.HTTPConnection:
     """Return a connection that the first request opens. TLS trusts the system's authorities."""
     if not server.is_secure:
-        return http.client.HTTPConnection(server.address, server.port, timeout=_SECONDS)
+        return http.client.HTTPConnection(server.address, server.port, timeout=_TIMEOUT)
     context = ssl.create_default_context()
     # Python 3.13 would refuse authorities without a key identifier; older versions accept them.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     return http.client.HTTPSConnection(
-        server.address, server.port, timeout=_SECONDS, context=context
+        server.address, server.port, timeout=_TIMEOUT, context=context
     )
 
 
-def _tell(url: str, error: Exception) -> str:
+def _describe_error(url: str, error: Exception) -> str:
     if isinstance(error, ssl.SSLCertVerificationError):
         return f"{url} has a certificate that this host does not trust: {error.verify_message}"
     return f"{url} did not answer: {str(error) or type(error).__name__}"

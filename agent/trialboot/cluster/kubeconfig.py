@@ -1,7 +1,6 @@
 """Parses the kubeconfig of a kubelet: the server, its authority, and the client's credential."""
 
 import base64
-import binascii
 import re
 from collections.abc import Mapping
 from ipaddress import ip_address
@@ -16,12 +15,12 @@ from trialboot.core.errors import ClusterError
 from trialboot.core.regex import regex
 
 _LOADER: Final = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # ten times as fast, if it is there
-_ODD_VALUES: Final = (ValueError, TypeError, AttributeError, OverflowError, RecursionError)
+_CONVERSION_ERRORS: Final = (ValueError, TypeError, AttributeError, OverflowError, RecursionError)
 """What PyYAML raises for dates, numbers and nesting that it cannot convert."""
 _LABEL: Final = regex(r"[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?", re.ASCII | re.IGNORECASE)
-_LONGEST_NAME: Final = 253
-_PLUGINS: Final = "client.authentication.k8s.io"
-_UNSPEAKABLE: Final = regex("[\0\ud800-\udfff]")
+_MAX_NAME_LENGTH: Final = 253
+_PLUGIN_API_GROUP: Final = "client.authentication.k8s.io"
+_NOT_IN_ARGUMENT: Final = regex("[\0\ud800-\udfff]")
 """Matches the characters that an argument of a program cannot contain."""
 
 Source: TypeAlias = PurePosixPath | bytes
@@ -108,7 +107,7 @@ def _load(text: str) -> _Table:
         # Only the first line: PyYAML quotes the lines around the error, and one may be a key.
         why = str(error).partition("\n")[0]
         raise ClusterError(f"the kubeconfig is not YAML: {why}") from error
-    except _ODD_VALUES as error:
+    except _CONVERSION_ERRORS as error:
         raise ClusterError(
             "the kubeconfig has a date, a number or a nesting that is none"
         ) from error
@@ -167,7 +166,7 @@ def _is_host(name: str) -> bool:
         ip_address(name.partition("%")[0])
     except ValueError:
         labels = name.removesuffix(".").split(".")
-        return len(name) <= _LONGEST_NAME and all(map(_LABEL.fullmatch, labels))
+        return len(name) <= _MAX_NAME_LENGTH and all(map(_LABEL.fullmatch, labels))
     return True
 
 
@@ -182,14 +181,16 @@ def _plugin(user: _Table, base: PurePosixPath) -> Plugin:
         )
     stanza = _table(user["exec"], "exec")
     api_version, command = _text(stanza, "apiVersion"), _text(stanza, "command")
-    if not api_version.startswith(f"{_PLUGINS}/"):
-        raise ClusterError(f"the kubeconfig's exec has an apiVersion other than {_PLUGINS}")
+    if not api_version.startswith(f"{_PLUGIN_API_GROUP}/"):
+        raise ClusterError(
+            f"the kubeconfig's exec has an apiVersion other than {_PLUGIN_API_GROUP}"
+        )
     if stanza.get("interactiveMode") == "Always":
         raise ClusterError(f"the kubeconfig's program {command} wants to ask a person")
     return Plugin(
         api_version=api_version,
         command=str(base / command) if "/" in command else command,
-        arguments=tuple(_word(each, "args") for each in _items(stanza, "args")),
+        arguments=tuple(_argument(each, "args") for each in _items(stanza, "args")),
         environment=tuple(map(_variable, _items(stanza, "env"))),
         tells_cluster=stanza.get("provideClusterInfo") is True,
     )
@@ -202,9 +203,9 @@ def _items(stanza: _Table, key: str) -> list[Any]:
     return value
 
 
-def _word(value: object, key: str) -> str:
+def _argument(value: object, key: str) -> str:
     """Return a value as a string that can be passed to a program."""
-    if not isinstance(value, str) or _UNSPEAKABLE.search(value):
+    if not isinstance(value, str) or _NOT_IN_ARGUMENT.search(value):
         raise ClusterError(f"the kubeconfig's exec has a value in {key} that is no text")
     return value
 
@@ -214,7 +215,7 @@ def _variable(value: object) -> tuple[str, str]:
     name = _text(table, "name")
     if "=" in name:
         raise ClusterError(f"the kubeconfig's exec has a variable named {name!r}")
-    return name, _word(table.get("value") or "", "env")
+    return name, _argument(table.get("value") or "", "env")
 
 
 # --- values of the right type -------------------------------------------------------------------
@@ -262,7 +263,7 @@ def _source(table: _Table, key: str, base: PurePosixPath) -> Source | None:
             raise ClusterError(f"the kubeconfig's {key}-data is not text")
         try:
             return base64.b64decode("".join(inline.split()), validate=True)
-        except (binascii.Error, ValueError) as error:
+        except ValueError as error:  # binascii.Error is a ValueError
             raise ClusterError(f"the kubeconfig's {key}-data is not base64") from error
     path = _optional(table, key)
     return base / path if path else None

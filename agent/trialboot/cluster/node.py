@@ -32,7 +32,7 @@ REPORTER: Final = "trialboot.io"
 _USER_PREFIX: Final = "system:node:"
 _REVIEWS: Final = "/apis/authentication.k8s.io/v1/selfsubjectreviews"
 _EVENTS: Final = "/api/v1/namespaces/default/events"
-_NODE: Final = {
+_NODE_SHAPE: Final = {
     "metadata": {"annotations": {}, "managedFields": [{"fieldsV1": {"f:spec": {}}}]},
     "spec": {},
     "status": {"conditions": [{}]},
@@ -95,7 +95,7 @@ def deliver(
     who = cordon.whose(node)
     whose = f"cordoned {who}; «kubectl uncordon {name}» ends that" if who else ""
     if whose and not desired.cordoned:
-        desired = _with_words(desired, f"; the node stays {whose}")
+        desired = _with_suffix(desired, f"; the node stays {whose}")
     trouble: list[ClusterError] = []
     try:
         patch = decide_condition(node, desired)
@@ -113,15 +113,15 @@ def deliver(
     )
 
 
-def _with_words(desired: DesiredState, words: str) -> DesiredState:
+def _with_suffix(desired: DesiredState, suffix: str) -> DesiredState:
     """Append text to the message of a desired state, and to each Event with the same message."""
     notices = tuple(
-        replace(notice, message=notice.message + words)
+        replace(notice, message=notice.message + suffix)
         if notice.message == desired.message
         else notice
         for notice in desired.notices
     )
-    return replace(desired, message=desired.message + words, notices=notices)
+    return replace(desired, message=desired.message + suffix, notices=notices)
 
 
 def decide_condition(node: Body, desired: DesiredState) -> Body | None:
@@ -233,7 +233,7 @@ def _write_cordon(
 
 def _check_node(node: Body) -> Body:
     has_version = "resourceVersion" in table_of(node.get("metadata"))
-    if node.get("kind") != "Node" or not has_version or not _has_shape(node, _NODE):
+    if node.get("kind") != "Node" or not has_version or not _has_shape(node, _NODE_SHAPE):
         raise ClusterAwayError("what answered under the API server's address sent no Node")
     return node
 

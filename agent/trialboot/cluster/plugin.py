@@ -32,19 +32,19 @@ SECONDS: Final = 30.0
 HOME: Final = "/run/trialboot/plugin-home"
 """Where plugins keep their caches: the sandbox has no other writable home folder."""
 
-_EARLY: Final = 60.0
+_EXPIRY_MARGIN: Final = 60.0
 """Seconds before its expiry at which a credential is no longer used."""
-_WITHOUT_END: Final = 600.0
+_DEFAULT_LIFETIME: Final = 600.0
 """Seconds for which a credential without an expiry is used."""
 _FRACTION: Final = regex(r"\.\d+")
 _SYSTEMD: Final = "org.freedesktop.systemd1"
 _PROPERTIES: Final = "org.freedesktop.DBus.Properties"
 _UNITS: Final = ("kubelet.service", "snap.kubelet-eks.daemon.service")
 _SEARCH_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-_MOST_BYTES: Final = 1 << 18
-_MOST_WORDS: Final = 1000
+_MAX_STDOUT_BYTES: Final = 1 << 18
+_MAX_STDERR_BYTES: Final = 1000
 """How much is kept of the end of the program's standard error, including its exit code."""
-_APART: Final = (
+_SEPARATE_STREAMS: Final = (
     # Standard output first; then a zero byte, the end of standard error, and the exit code.
     'exec 3>&1; said=$({ "$@" 2>&1 >&3 3>&-; echo " $?"; } | /usr/bin/tail -c "$0"); '
     'printf "\\0%s" "$said"'
@@ -65,16 +65,16 @@ class Issued:
     """A hash of the server and the `exec` stanza. The credential is reused only if they match."""
 
 
-def with_identity(host: Host, credential: Credential, *, anew: bool = False) -> Credential:
+def with_identity(host: Host, credential: Credential, *, refresh: bool = False) -> Credential:
     """Return the credential, completed by the token or certificate that its plugin issues.
 
-    A cached one is used until it expires. Set `anew` if the API server has refused it.
+    A cached one is used until it expires. Set `refresh` if the API server has refused it.
     """
     kubeconfig = credential.kubeconfig
     if kubeconfig.plugin is None:
         return credential
     asked = hashlib.sha256(repr((kubeconfig.server, kubeconfig.plugin)).encode()).hexdigest()
-    issued = None if anew else _load(host, asked)
+    issued = None if refresh else _load(host, asked)
     if issued is None:
         cluster = _cluster(host, kubeconfig) if kubeconfig.plugin.tells_cluster else {}
         output = run_plugin(host, kubeconfig.plugin, cluster)
@@ -126,7 +126,7 @@ def parse_issued(output: bytes, api_version: str, *, now: float, asked: str = ""
     if bool(certificate) != bool(key) or not (token or key):
         raise ClusterError("the kubeconfig's program has issued no token and no whole key pair")
     end = _text(status, "expirationTimestamp")
-    until = _seconds(end) - _EARLY if end else now + _WITHOUT_END
+    until = _parse_expiry(end) - _EXPIRY_MARGIN if end else now + _DEFAULT_LIFETIME
     return Issued(until=until, token=token, certificate=certificate, key=key, asked=asked)
 
 
@@ -146,7 +146,7 @@ def _text(status: dict[str, Any], name: str) -> str:
     return value
 
 
-def _seconds(moment: str) -> float:
+def _parse_expiry(moment: str) -> float:
     """Return the Unix time of an RFC 3339 text."""
     try:
         read = datetime.fromisoformat(_FRACTION.sub("", moment).replace("Z", "+00:00"))
@@ -166,35 +166,35 @@ def run_plugin(host: Host, plugin: Plugin, cluster: Mapping[str, Any]) -> bytes:
     Raises `ClusterAwayError` if it fails, as it does while its identity provider is unreachable,
     and `ClusterError` if it cannot or must not be run.
     """
-    of_kubelet = read_kubelet_environment(host)
-    program = _find(host, plugin.command, of_kubelet.get("PATH", _SEARCH_PATH))
+    kubelet_environment = read_kubelet_environment(host)
+    program = _find(host, plugin.command, kubelet_environment.get("PATH", _SEARCH_PATH))
     check_kubelet_file(host, program, by_root_alone=True)
     command = (str(host.path(str(program))), *plugin.arguments)
     environment = {
         "HOME": _home(host),
-        **of_kubelet,
+        **kubelet_environment,
         **dict(plugin.environment),
-        "KUBERNETES_EXEC_INFO": _information(plugin, cluster),
+        "KUBERNETES_EXEC_INFO": _exec_info(plugin, cluster),
     }
     ran = host.run_check(
-        ("/bin/sh", "-c", _APART, str(_MOST_WORDS), *command),
+        ("/bin/sh", "-c", _SEPARATE_STREAMS, str(_MAX_STDERR_BYTES), *command),
         seconds=SECONDS,
-        most_bytes=_MOST_BYTES + _MOST_WORDS,
+        most_bytes=_MAX_STDOUT_BYTES + _MAX_STDERR_BYTES,
         environment=environment,
     )
     name = f"{program}, from which the kubeconfig takes its credential,"
     if ran.code is None:
         raise ClusterAwayError(f"{name} took more than {SECONDS:.0f} s")
-    if len(ran.output) > _MOST_BYTES:
-        raise ClusterError(f"{name} answered more than {_MOST_BYTES} bytes")
+    if len(ran.output) > _MAX_STDOUT_BYTES:
+        raise ClusterError(f"{name} answered more than {_MAX_STDOUT_BYTES} bytes")
     output, _, end = ran.output.rpartition(b"\0")
-    said, _, code = end.decode(errors="replace").rpartition(" ")
+    stderr, _, code = end.decode(errors="replace").rpartition(" ")
     if code != "0":
-        raise ClusterAwayError(f"{name} ended with {code}: {_last_line(said)}")
+        raise ClusterAwayError(f"{name} ended with {code}: {_last_line(stderr)}")
     return output
 
 
-def _information(plugin: Plugin, cluster: Mapping[str, Any]) -> str:
+def _exec_info(plugin: Plugin, cluster: Mapping[str, Any]) -> str:
     """Return the `ExecCredential` that is passed to the program as its request."""
     spec: dict[str, Any] = {"interactive": False}
     if plugin.tells_cluster:
@@ -202,8 +202,8 @@ def _information(plugin: Plugin, cluster: Mapping[str, Any]) -> str:
     return json.dumps({"apiVersion": plugin.api_version, "kind": "ExecCredential", "spec": spec})
 
 
-def _last_line(said: str) -> str:
-    *_, last = said.strip().splitlines() or ["it said nothing"]
+def _last_line(stderr: str) -> str:
+    *_, last = stderr.strip().splitlines() or ["it said nothing"]
     return "".join(filter(str.isprintable, last))
 
 

@@ -6,8 +6,8 @@ from trialboot.core.facts import Unknown
 from trialboot.core.regex import regex
 
 # vt.handoff= is a message from Ubuntu's GRUB to Plymouth: some entries have it, some do not.
-_NOT_PART: Final = ("BOOT_IMAGE=", "initrd=", "vt.handoff=", "trialboot.")
-_WORDS: Final = regex(r"""(?:\\["'\\]|"(?:\\.|[^"\\])*"|\S)+""")
+_IGNORED_PREFIXES: Final = ("BOOT_IMAGE=", "initrd=", "vt.handoff=", "trialboot.")
+_ARGUMENT: Final = regex(r"""(?:\\["'\\]|"(?:\\.|[^"\\])*"|\S)+""")
 """Matches one argument of a command line, including spaces inside quotes."""
 
 
@@ -17,14 +17,14 @@ def plain_command_line(command_line: str) -> str:
     `BOOT_IMAGE=` and `initrd=` name files, `trialboot.*` a kept boot set, `vt.handoff=` a screen.
     They are not part of a boot set's identity. All other arguments are, and so is their order.
     """
-    words = _WORDS.findall(command_line)
-    return " ".join(word for word in words if not word.startswith(_NOT_PART))
+    words = _ARGUMENT.findall(command_line)
+    return " ".join(word for word in words if not word.startswith(_IGNORED_PREFIXES))
 
 
 def lost_words(before: str, after: str) -> tuple[str, ...]:
     """Return the arguments of `before` that `after` lacks."""
-    kept = _WORDS.findall(after)
-    return tuple(word for word in _WORDS.findall(before) if word not in kept)
+    kept = _ARGUMENT.findall(after)
+    return tuple(word for word in _ARGUMENT.findall(before) if word not in kept)
 
 
 def without_word(command_line: str, key: str) -> str:

@@ -96,7 +96,7 @@ CHECK_FOLDERS: Final = (
 )
 """Folders that are created empty, for the operator's own checks and notifiers."""
 
-_JSON_MODE: Final = (5, 2, 6, 2)
+_JSON_MODE_SINCE: Final = (5, 2, 6, 2)
 
 
 def has_json_mode(version: str) -> bool:
@@ -104,7 +104,7 @@ def has_json_mode(version: str) -> bool:
 
     With an older version, that option makes every run of dnf5 fail.
     """
-    return tuple(int(part) for part in version.split(".") if part.isdecimal()) >= _JSON_MODE
+    return tuple(int(part) for part in version.split(".") if part.isdecimal()) >= _JSON_MODE_SINCE
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

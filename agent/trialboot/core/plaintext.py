@@ -12,11 +12,11 @@ from typing import Any, Final
 from trialboot.core.regex import regex
 
 _QUOTED: Final = regex("«([^»]*)»")
-_LONGEST: Final = 1000
+_MAX_REASON_LENGTH: Final = 1000
 """The maximum characters of a reason. It is shown at each login and stored with each decision."""
 _JOINERS: Final = "\N{ZERO WIDTH NON-JOINER}\N{ZERO WIDTH JOINER}"
 """Persian, Hindi and many emoji are written with them."""
-_FOREIGN_BYTES: Final = range(0xDC80, 0xDD00)
+_ESCAPED_BYTES: Final = range(0xDC80, 0xDD00)
 """The surrogates by which Python represents bytes that are not UTF-8 (PEP 383)."""
 
 
@@ -56,12 +56,12 @@ def as_json(value: Any, indent: int | None = None) -> str:
 
 def typed(text: str) -> str:
     """Return a reason that a person typed as one line, truncated if it is too long."""
-    line = one_line(text[:_LONGEST])
-    return line if len(text) <= _LONGEST else f"{line} ..."
+    line = one_line(text[:_MAX_REASON_LENGTH])
+    return line if len(text) <= _MAX_REASON_LENGTH else f"{line} ..."
 
 
 def _escaped(character: str) -> str:
     code = ord(character)
-    if code in _FOREIGN_BYTES:
+    if code in _ESCAPED_BYTES:
         return f"\\x{code & 0xFF:02x}"
     return character.encode("unicode_escape").decode("ascii")
