@@ -1,6 +1,6 @@
 """Describes arguments and options of commands, and parses their values.
 
-Times are as people write them: 2d, 1h30m, 90s, or a date with a time.
+Times are written as 2d, 1h30m, 90s, or as a date with a time.
 """
 
 import re
@@ -16,7 +16,7 @@ Option: TypeAlias = Callable[[Any], object]
 
 
 def option(*names: str, **how: Any) -> Option:
-    """Return an argument or option, described as `ArgumentParser.add_argument` wants it."""
+    """Return an argument or option, with the parameters of `ArgumentParser.add_argument`."""
     return lambda parser: parser.add_argument(*names, **how)
 
 
@@ -26,7 +26,7 @@ def flag(name: str, text: str, **how: Any) -> Option:
 
 
 def one_of(*options: Option) -> Option:
-    """Return options of which only one can be given."""
+    """Return a group of mutually exclusive options."""
 
     def add(parser: ArgumentParser) -> None:
         group = parser.add_mutually_exclusive_group()
@@ -43,7 +43,7 @@ REASON: Final = option("reason", nargs="+", metavar="REASON", help="for those wh
 
 
 def port(text: str) -> int:
-    """Parse a number of a TCP port; 0 lets the system choose."""
+    """Parse a TCP port number; 0 lets the system choose."""
     if text.isascii() and text.isdigit() and len(text) <= len("65535") and int(text) <= 65535:  # noqa: PLR2004  the last port
         return int(text)
     raise ArgumentTypeError(f"{text} is no port: 0 to 65535")
@@ -61,7 +61,7 @@ def _length(text: str) -> timedelta | None:
 
 
 def seconds(text: str) -> float:
-    """Parse a length of time, such as 1h30m."""
+    """Parse a duration, such as 1h30m."""
     length = _length(text)
     if length is None:
         raise ArgumentTypeError(f"{text} is no length of time: 2d, 1h30m or 90s is one")
@@ -69,7 +69,7 @@ def seconds(text: str) -> float:
 
 
 def end(text: str) -> timedelta | datetime | None:
-    """Parse the end of a hold, a length of time or a local time; an empty text is none."""
+    """Parse the end of a hold: a duration or a local time. Return None for an empty text."""
     if not text:
         return None
     if length := _length(text):

@@ -116,7 +116,7 @@ def _least_to_write(
 
 
 def disarm(host: Host) -> int:
-    """Set the mode to observe, whatever is wrong in the configuration or with the daemon.
+    """Set the mode to observe, even if the configuration or the daemon is broken.
 
     The settings of `doctor --set` stay.
     """
@@ -170,13 +170,13 @@ def _write_observe(host: Host) -> None:
 
 
 def _have_mode_read(host: Host) -> None:
-    """Reload the daemon, or start it where it does not run. Raises `HostError`."""
+    """Reload the daemon, or start it if it is not running. Raises `HostError`."""
     try:
         host.call(*MANAGER, "Reload")
     except HostError:
         if not is_daemon_away(host) or is_shutting_down(host):
             raise
-        with suppress(HostError):  # systemd may have given up on it, or not know it any more
+        with suppress(HostError):  # it may have hit its start limit, or not be loaded
             host.run(("systemctl", "reset-failed", "trialbootd.service"))
         start_ours(host, "start", "trialbootd.service")
 
@@ -191,7 +191,7 @@ def _write_armed(host: Host, least: Least | None) -> None:
     try:
         host.call(*MANAGER, "Reload")
     except HostError as error:
-        # Else it would happen at the daemon's next start, long after this command has failed.
+        # Undo, or the daemon's next start would arm the host long after this command failed.
         for path in changed:
             _write_file(host, path, before.get(path))
         raise HostError(f"nothing was changed: {why_no_answer(host, error)}") from error
@@ -219,7 +219,7 @@ def _armed(files: Mapping[str, bytes], least: Least | None) -> dict[str, bytes]:
 
 
 def _write_file(host: Host, name: str, content: bytes | None) -> None:
-    """Replace a file; None deletes it. A link stays, and so do owner and mode.
+    """Replace a file; None deletes it. A symlink is preserved, and so are owner and mode.
 
     But a link to /dev/null, which masks a file, is replaced itself.
     """
@@ -241,18 +241,18 @@ def _write_file(host: Host, name: str, content: bytes | None) -> None:
 
 
 def with_setting(text: str, key: str, value: str) -> str:
-    """Return the text of the operator's file with another value of a key: `boot.something`.
+    """Return the text of the operator's file with a new value for a key such as `boot.something`.
 
-    Raises `ConfigError` with a mistake of the file, or if that can only be done by hand.
+    Raises `ConfigError` if the file has a mistake, or if the change can only be made by hand.
     """
     section, _, name = key.rpartition(".")
     line = f'{name} = "{value}"'
     before = rf"^([ \t]*(?:{section}\.)?{name}[ \t]*=[ \t]*)"
     present = rf"""{before}("[^"\n]*"|'[^'\n]*'|[^#\n]*)"""
     changed, count = re.subn(present, rf'\1"{value}"', text, count=1, flags=re.MULTILINE)
-    parse_config(changed)  # while each mistake is in its own line
+    parse_config(changed)  # before a line is inserted, so that mistakes keep their line numbers
     if not count:
-        # A key without a section is above the first one.
+        # A key without a section goes above the first section.
         head = rf"^[ \t]*\[{section}\][ \t]*(?:#[^\n]*)?\n?" if section else r"\A"
         found = re.search(head, text, re.MULTILINE)
         end = found.end() if found else len(text)

@@ -30,7 +30,7 @@ def show_or_check(host: Host, *, check: str | bool | None, as_json: bool) -> int
         _show(host, as_json=as_json)
         return 0
     if check is True:
-        # Also a link that leads nowhere.
+        # This includes dangling symlinks.
         single = [path for path in (PATH, amendments.PATH) if os.path.lexists(host.path(path))]
         found = {path: _installed_mistakes(host, path) for path in (*single, *drop_ins(host))}
         found |= _programs(host)
@@ -57,7 +57,7 @@ def _show(host: Host, *, as_json: bool) -> None:
 
 
 def _print_mistakes(found: Mapping[str, Sequence[Mistake]]) -> None:
-    # On standard error, as any other mistake: some callers show only that (Ansible's lineinfile).
+    # On standard error, like any other error: some callers show only that (Ansible's lineinfile).
     for path, mistakes in found.items():
         for mistake in mistakes:
             log(mistake.in_file(path))
@@ -95,14 +95,14 @@ def why_closed(host: Host, path: str) -> str:
 
 
 def _is_open(status: os.stat_result) -> bool:
-    """Return whether root may read a file without a capability, which the daemon has not."""
+    """Return whether root may read a file without capabilities, as the daemon has to."""
     if status.st_uid == 0:
         return bool(status.st_mode & stat.S_IRUSR)
     return bool(status.st_mode & (stat.S_IROTH if status.st_gid else stat.S_IRGRP))
 
 
 def _mistakes(place: Path, path: str) -> list[Mistake]:
-    """Return the mistakes of a configuration file, or of one with amendments of the contract."""
+    """Return the mistakes of a configuration file, or of a file of contract amendments."""
     try:
         document = parse_document(place.read_bytes())
     except OSError as error:

@@ -1,4 +1,4 @@
-"""Asks the daemon over the system bus, and says what to do if it does not answer."""
+"""Calls the daemon over the system bus, and says what to do if it does not answer."""
 
 from typing import Any, Final
 
@@ -9,7 +9,7 @@ from trialboot.report.absence import is_daemon_away, why_away
 MANAGER: Final = ("org.trialboot1", "/org/trialboot1", "org.trialboot1.Manager")
 FOR_ROOT: Final = "only root may do that: the same with sudo"
 _REFUSED: Final = ("Rejected send message", "Sender is not authorized")
-"""What dbus-daemon and dbus-broker say of a call that the bus's policy allows to root only."""
+"""The messages of dbus-daemon and dbus-broker for a call that the policy allows only to root."""
 
 
 def call_daemon(host: Host, member: str, *arguments: Any) -> Any:

@@ -33,7 +33,7 @@ _IN_FORCE: Final[Mapping[DoctorSetting, str]] = {
         f"dracut «dracut -f --regenerate-all». A rebuilt initrd {_TRIAL}"
     ),
 }
-"""From when on a setting counts, or counts no more."""
+"""When setting or removing each setting takes effect."""
 
 
 def write(host: Host, setting: DoctorSetting) -> int:
@@ -55,7 +55,7 @@ def write(host: Host, setting: DoctorSetting) -> int:
 
 
 def remove(host: Host, setting: DoctorSetting) -> int:
-    """Remove a setting of ours. Raises `HostError` or `LoaderError`; then it stays."""
+    """Remove one of our settings. Raises `HostError` or `LoaderError`; then it stays."""
     if not dropins.is_set(host, setting):
         log(f"{DROP_INS[setting].path} is not there: nothing to remove")
         return 0

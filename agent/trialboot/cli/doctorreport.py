@@ -28,7 +28,7 @@ def json_of(diagnosis: Diagnosis) -> dict[str, Any]:
 
 
 def doctor_lines(diagnosis: Diagnosis) -> list[str]:
-    """Return lines on the level and on each row, the worst first."""
+    """Return lines for the level and for each row, the worst first."""
     limits = [] if diagnosis.as_root else ["not run as root: some of it is not known (sudo)"]
     level = "not known" if isinstance(diagnosis.level, Unknown) else str(diagnosis.level)
     return [

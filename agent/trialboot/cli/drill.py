@@ -19,7 +19,7 @@ from trialboot.report import statefile
 from trialboot.writers import power
 
 PATIENCE: Final = 900.0
-"""Seconds for which the preparation of a drill is waited for."""
+"""Seconds to wait until a drill is prepared."""
 _PAUSE: Final = 1.0
 _ENDS: Final = {
     Failure.PANIC: "panics",
@@ -27,11 +27,11 @@ _ENDS: Final = {
     Failure.NETWORK: "loses its network until the verdict",
 }
 _LEAST: Final = 60.0
-"""Seconds that a start of this host takes, where that is not known."""
+"""Seconds that a boot of this host is assumed to take if its duration is unknown."""
 
 
 def drill(host: Host, *, failure: str, yes: bool, call_off: bool) -> int:
-    """Prepare a drill, and reboot for it. Raises `HostError` that says why there is none."""
+    """Prepare a drill, and reboot for it. Raises `HostError` with the reason if that fails."""
     if call_off:
         return _call_off(host)
     kind = Failure(failure)
@@ -54,7 +54,7 @@ def drill(host: Host, *, failure: str, yes: bool, call_off: bool) -> int:
 
 
 def _call_off(host: Host) -> int:
-    """Cancel a drill that waits for its boot, or end the boot that has no network for one."""
+    """Cancel a pending drill, or end the boot in which a drill has cut off the network."""
     drill = statefile.read_state(host)["drill"]
     call_daemon(host, "CallOffDrill", "by the operator")
     if drill and drill.get("cut_off"):
@@ -65,7 +65,7 @@ def _call_off(host: Host) -> int:
 
 
 def _against(host: Host, failure: Failure, state: Mapping[str, Any]) -> str:
-    """Return why no drill is made here and now; the daemon may know more."""
+    """Return why a drill is not possible now; the daemon may have further reasons."""
     if state["mode"] != "armed":
         return "this host is not armed: nothing would bring it back (trialboot arm)"
     if unsteady := why_not_steady(Phase(state["phase"]), pinned=state["pinned"]):
@@ -100,7 +100,7 @@ def _announce(host: Host, failure: Failure, state: Mapping[str, Any]) -> None:
 
 
 def _wait_until_ready(host: Host) -> None:
-    """Wait until the boot loader has the drill. Raises `HostError` if it does not get it."""
+    """Wait until the boot loader is set for the drill. Raises `HostError` if it is not."""
     until, was_there = host.monotonic() + PATIENCE, False
     while host.monotonic() < until:
         state = statefile.read_state(host)

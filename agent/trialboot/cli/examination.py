@@ -42,7 +42,7 @@ def examine(host: Host) -> Examined:
     menu = read_menu(host)
     loader = loader_of(host, menu)
     config = _guarded(lambda: read_config(host))
-    decision = store.read_decision(host)  # one that cannot be read is left in its place
+    decision = store.read_decision(host)  # an unreadable record is left in place
     known = decision.trial if isinstance(decision, Decision) else Trial()
     outlook = _guarded(lambda: read_outlook_now(host, known))
     wanted = _wanted(host, menu)
@@ -163,7 +163,7 @@ def _is_armed_early(host: Host, wanted: MenuEntry | Unknown) -> bool | Unknown:
 
 
 def _room_in_boot(host: Host, wanted: MenuEntry | Unknown) -> Room | Unknown:
-    """Read the free room in /boot. Another boot set needs as much as the one that boots next."""
+    """Read the free space in /boot. Another boot set needs as much as the wanted one."""
     if isinstance(wanted, Unknown):
         return wanted
     needed = 0
@@ -195,7 +195,7 @@ def _asks_board(host: Host, config: Config | Unknown) -> bool:
     if isinstance(config, Unknown) or not config.node.enabled or config.fleet.lock:
         return False
     try:
-        with Api(host, config.node.kubeconfig or None):  # it connects with its first request
+        with Api(host, config.node.kubeconfig or None):  # it does not connect before a request
             return True
     except ClusterError:
         return False

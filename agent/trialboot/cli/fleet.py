@@ -1,4 +1,4 @@
-"""Implements `trialboot fleet`: what other nodes say of the change that waits here."""
+"""Implements `trialboot fleet`: what other nodes report about the change that waits here."""
 
 from contextlib import suppress
 

@@ -20,7 +20,7 @@ from trialboot.report.historyfile import read_history
 
 NARROWEST: Final = 80
 DIGITS: Final = 4
-"""Digits of a boot id that are shown at least: `trialboot report --boot` takes them."""
+"""The minimum number of boot id digits shown; `trialboot report --boot` accepts them."""
 _LONGEST_KERNEL: Final = 18
 """Columns for the name of a kernel; a wide terminal has more."""
 _RECENT: Final = timedelta(days=300)
@@ -141,7 +141,7 @@ def _minutes(seconds: float | None) -> str:
 
 
 def _cut(text: str, width: int) -> str:
-    """Cut a text behind its last whole word that has room; a single long word is cut itself."""
+    """Cut a text after the last whole word that fits; a single long word is cut in the middle."""
     if len(text) <= width:
         return text
     words, _, rest = text[: width - 1].rpartition(" ")
@@ -174,7 +174,7 @@ def _time_lines(boots: History) -> Sequence[str]:
 
 
 def _seconds_by_kernel(boots: History) -> Mapping[str, Sequence[float]]:
-    """Return how long boots took by kernel, that of the newest boot first."""
+    """Return the boot durations by kernel, starting with the kernel of the newest boot."""
     found: defaultdict[str, list[float]] = defaultdict(list)
     for past in reversed(boots):
         if past.seconds is not None:

@@ -28,11 +28,11 @@ _STARTED: Final = (
     *("trialboot-before-reboot.service", "trialboot-kexec.service"),
     *("trialboot-ask.service", "trialboot-take.service"),
 )
-"""The others wait for the next boot, as with the packages."""
+"""The other units wait for the next boot, as with the distribution packages."""
 _RESTARTED: Final = _STARTED[:2]
-"""What the others do at their stop is not done for a new version."""
+"""The other units act when they are stopped, which must not happen for an upgrade."""
 _HIDDEN: Final = ("/home", "/root", "/run/user", "/tmp", "/var/tmp")  # noqa: S108  nothing is written there
-"""Folders that the sandboxes of our units close."""
+"""Folders that the sandboxes of our units hide."""
 _IMPORTS: Final = (
     "import trialboot.daemon.process, trialboot.workers.node, trialboot.workers.render, "
     "trialboot.workers.verify"
@@ -58,7 +58,7 @@ def this_environment() -> Environment:
 
 
 def _build() -> str:
-    """Return the hash of the list of installed files, which has the hash of each (PEP 376)."""
+    """Return the hash of the list of installed files, which contains their hashes (PEP 376)."""
     try:
         record = metadata.distribution("trialboot").read_text("RECORD")
     except metadata.PackageNotFoundError:  # a checkout

@@ -1,4 +1,4 @@
-"""Reads the state, after a look of the daemon's where what it knows is too old for an answer."""
+"""Reads the state, and first asks the daemon to refresh the parts that are too old."""
 
 from collections.abc import Callable, Mapping
 from functools import partial
@@ -15,28 +15,28 @@ from trialboot.report import statefile
 from trialboot.report.absence import is_daemon_away
 
 FRESH: Final = 60.0
-"""Seconds for which a look at the cluster is not repeated."""
+"""Seconds for which a poll of the cluster is not repeated."""
 PATIENCE: Final = 5.0
-"""Seconds for which such a look is waited for: the API server may be away."""
+"""Seconds to wait for such a poll: the API server may be unreachable."""
 SNAPSHOT_PATIENCE: Final = 60.0
-"""Seconds for which a snapshot is waited for. It takes some, and more on a busy host."""
+"""Seconds to wait for a snapshot. It takes a few, and more on a busy host."""
 _PAUSE: Final = 0.1
 
 
 def read_seen_state(host: Host) -> dict[str, Any]:
-    """Return the state after a look at Node object and board, or as it is."""
+    """Return the state after a poll of the Node object and the board, if that is possible."""
     read = partial(statefile.read_state, host)
     _read_after_look(host, "LookAtNode", read, _node_seen_at)
     return with_fleet(host, read)
 
 
 def read_latest_state(host: Host) -> dict[str, Any]:
-    """Return the state with the latest change, so that `next` is true right after `apt-get`."""
+    """Return the state with the latest change, so that `next` is right just after `apt-get`."""
     return with_fleet(host, partial(_read_after_snapshot, host))
 
 
 def with_fleet(host: Host, read: Callable[[], dict[str, Any]]) -> dict[str, Any]:
-    """Return the state with what the fleet says by now of a change that waits."""
+    """Return the state with the fleet's current answer for a waiting candidate."""
     return _read_after_look(host, "LookAtBoard", read, _fleet_asked_at)
 
 
@@ -46,9 +46,9 @@ def _read_after_look(
     read: Callable[[], dict[str, Any]],
     seen_at: Callable[[Mapping[str, Any]], Timestamp | None],
 ) -> dict[str, Any]:
-    """Return the state after a look that a method of the daemon's begins, or as it is.
+    """Call a daemon method that starts a poll; return the state after it, or the old state.
 
-    `seen_at` is when the daemon looked last; empty if no look is needed.
+    `seen_at` returns when the daemon last polled; empty if no poll is needed.
     """
     state = read()
     before = seen_at(state)
@@ -57,7 +57,7 @@ def _read_after_look(
     try:
         call_daemon(host, method)
     except TrialbootError:
-        return state  # only root may ask, and a daemon that is down does not look
+        return state  # only root may call it, and the daemon may be down
     until = host.monotonic() + PATIENCE
     while seen_at(state) == before and host.monotonic() < until:
         host.sleep(_PAUSE)
@@ -66,21 +66,22 @@ def _read_after_look(
 
 
 def _fleet_asked_at(state: Mapping[str, Any]) -> Timestamp | None:
-    """Return when the fleet was asked for the change that waits; nothing if none does."""
+    """Return when the fleet was asked about the waiting candidate; None if there is none."""
     fleet = state.get("fleet") if state["phase"] == Phase.ARMED else None
     return fleet["at"] if fleet else None
 
 
 def _node_seen_at(state: Mapping[str, Any]) -> Timestamp | None:
     cluster = state["cluster"]
-    # It is not in older states, and not without a cluster. While it waits, the daemon tries.
+    # Missing in older states and without a cluster. While a delivery is pending, the daemon
+    # retries by itself.
     return None if cluster["waiting"] else cluster.get("seen_at")
 
 
 def _read_after_snapshot(host: Host) -> dict[str, Any]:
-    """Return the state as soon as the daemon has looked at what changed last, or after a minute.
+    """Return the state once a snapshot includes the latest change, or after a minute.
 
-    The end of a package run is not waited for: the question may come from one of its hooks.
+    It does not wait for a package run to end, because one of the run's hooks may be the caller.
     """
     until, is_told = host.monotonic() + SNAPSHOT_PATIENCE, False
     while True:

@@ -1,6 +1,6 @@
-"""Implements `trialboot may-reboot`: whether a reboot is safe now, or as soon as it is.
+"""Implements `trialboot may-reboot`: reports whether a reboot is safe, or waits until it is.
 
-This does not use the state file: that of a dead daemon would answer yes for ever.
+This does not use the state file, because a dead daemon's file could answer yes forever.
 """
 
 import json
@@ -15,15 +15,15 @@ from trialboot.report import screens
 from trialboot.report.following import only_tries_nothing
 
 PAUSE: Final = 10.0
-"""Seconds between two questions while somebody waits. The daemon answers them, not the cluster."""
+"""Seconds between two queries while waiting. The daemon answers them, not the cluster."""
 NO, IDLE = 1, 3
-"""Exit codes: a reboot is not safe; it is, and boots the known-good without the change."""
+"""Exit codes: a reboot is not safe; it is safe, but boots the known-good without the change."""
 
 
 def may_reboot(host: Host, *, as_json: bool, wait: float) -> int:
     """Print whether a reboot is safe, and return 0 for yes, `NO` or `IDLE`. Raises `HostError`.
 
-    With `wait` that is the first yes within so many seconds, or else the last answer.
+    With `wait`, use the first yes within that many seconds, or otherwise the last answer.
     """
     state = _wait_for_yes(host, wait) if wait else _ask(host)
     print_answer(screens.reboot_lines(state), state["may_reboot"], for_tools=as_json)
@@ -33,7 +33,7 @@ def may_reboot(host: Host, *, as_json: bool, wait: float) -> int:
 
 
 def _ask(host: Host) -> dict[str, Any]:
-    """Return the daemon's state, where a change waits with what the fleet says of it by now."""
+    """Return the daemon's state, with the fleet's current answer if a candidate waits."""
     return with_fleet(host, lambda: _call(host))
 
 
@@ -49,7 +49,7 @@ def _call(host: Host) -> dict[str, Any]:
 def _wait_for_yes(host: Host, seconds: float) -> dict[str, Any]:
     """Ask until the answer is yes or the time is over. Each new reason is printed meanwhile.
 
-    A daemon that does not answer may be one that is being upgraded.
+    It also keeps asking if the daemon does not answer, because that happens during an upgrade.
     """
     end, told = host.monotonic() + seconds, ""
     while True:

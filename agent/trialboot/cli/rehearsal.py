@@ -1,4 +1,4 @@
-"""Implements `trialboot rehearse`: asks the kernel of the next boot now, and prints its answer."""
+"""Implements `trialboot rehearse`: rehearses the next boot's kernel now, and prints the result."""
 
 from contextlib import suppress
 from typing import Final
@@ -17,7 +17,7 @@ from trialboot.writers import store
 
 _UNIT: Final = "trialboot-rehearse.service"
 _LIMIT: Final = 2760.0
-"""Seconds: a little more than the unit has."""
+"""Seconds: a little more than the unit's time limit."""
 _ACCEPTED, _REFUSED, _UNKNOWN = 0, 1, 2
 
 
@@ -38,23 +38,23 @@ def rehearse(host: Host, *, as_json: bool) -> int:
     if result != "success":
         why = trouble.why if isinstance(trouble, store.Trouble) else result
         raise HostError(f"nothing was rehearsed: {why}")
-    with suppress(HostError):  # without a daemon nobody has to hear of it
+    with suppress(HostError):  # the daemon may not be running
         call_daemon(host, "Look")
     found = store.load(host, RECORD, Rehearsal)
     if not isinstance(found, Rehearsal) or found == before:
         print_lines(["The next boot starts the kernel that runs: there is nothing to rehearse."])
         return _ACCEPTED
     answer = plain(found)
-    del answer["is"]  # the names of its rows were released
+    del answer["is"]  # only here: the class names in its rows are a released interface
     print_answer(lines_of(found), answer, for_tools=as_json)
     return code_of(found)
 
 
 def _why_too_early(host: Host) -> str:
-    """Wait until the daemon has looked at the latest change; return why it has not."""
+    """Wait for a snapshot of the latest change; return why there is none, or an empty string."""
     try:
         following = read_latest_state(host)["next"]
-    except HostError:  # without a daemon the service looks for itself
+    except HostError:  # without a daemon the service reads the host itself
         return ""
     return str((following or {}).get("outdated") or "")
 
@@ -69,7 +69,7 @@ def code_of(found: Rehearsal) -> int:
 def lines_of(found: Rehearsal) -> list[str]:
     """Return what a rehearsal has shown, in lines for people.
 
-    Without an answer, what is refused for its initrd or since an earlier one stays so.
+    Without an answer from the guest, refusals of the initrd or from an earlier run still count.
     """
     rows = rows_of(found)
     reasons = [objection_of(row) or f"{row.subject}: {row.why}" for row in rows]

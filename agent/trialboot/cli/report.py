@@ -19,7 +19,7 @@ _HOST_NAME = "/proc/sys/kernel/hostname"
 def report(host: Host, *, boot: str = "", output: str = "") -> int:
     """Write the page of a trial to a file, or else to standard output. Raises `HostError`.
 
-    `boot` is a boot id or its first digits; without it, it is the last trial that failed.
+    `boot` is a boot id or its first digits; the default is the last failed trial, if there is one.
     """
     history = known_history(host)
     if not history:
@@ -37,7 +37,7 @@ def report(host: Host, *, boot: str = "", output: str = "") -> int:
 
 
 def _find(history: History, boot: str) -> int:
-    """Return the place of the boot whose id begins so. Raises `HostError` unless it is one."""
+    """Return the index of the boot with this id prefix. Raises `HostError` unless it is unique."""
     places = [place for place, past in enumerate(history) if past.boot.startswith(boot)]
     if len(places) == 1:
         return places[0]

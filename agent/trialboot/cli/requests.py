@@ -1,7 +1,7 @@
-"""Implements what the operator asks the daemon for: retry, allow, hold and so on.
+"""Implements the operator's requests to the daemon: retry, allow, hold and so on.
 
-Those that may do harm say what they will do, and ask. What the daemon would refuse is refused
-before that.
+Commands that may do harm announce what they will do, and ask for confirmation. A request that the
+daemon would refuse is refused before that.
 """
 
 import json
@@ -19,7 +19,7 @@ from trialboot.report import statefile
 
 
 def retry(host: Host) -> int:
-    """Ask the daemon to let boot sets that have failed be tried again."""
+    """Ask the daemon to allow another trial of failed boot sets."""
     state = json.loads(call_daemon(host, "Status"))
     call_daemon(host, "Retry")
     if state["condemned"]:
@@ -76,7 +76,7 @@ def release(host: Host, *, yes: bool) -> int:
 
 
 def go_alone(host: Host, *, reason: str, yes: bool) -> int:
-    """Ask the daemon to have the armed change tried without the fleet's permission."""
+    """Ask the daemon to try the armed candidate without the fleet's permission."""
     state = statefile.read_state(host)
     if state["phase"] != Phase.ARMED:
         raise HostError("no change waits for a reboot here: there is nothing to try")
@@ -90,7 +90,7 @@ def go_alone(host: Host, *, reason: str, yes: bool) -> int:
 
 
 def roll_back(host: Host, *, reason: str, yes: bool) -> int:
-    """Make what runs a failed boot set, and reboot into the boot set before it."""
+    """Mark the running boot set as failed, and reboot into the one before it."""
     state = statefile.read_state(host)
     running = _release(state["running"])
     # An older version's state file has no `previous`. The daemon knows whether there is one.
@@ -103,7 +103,7 @@ def roll_back(host: Host, *, reason: str, yes: bool) -> int:
 
 
 def bless(host: Host, *, reason: str, yes: bool) -> int:
-    """Make what runs the known-good, whatever the verdict."""
+    """Make the running boot set the known-good, whatever the verdict."""
     state = statefile.read_state(host)
     running, verdict = _release(state["running"]), state["verdict"]
     judged = f"its verdict is {verdict['outcome']}" if verdict else "it has no verdict yet"
@@ -118,7 +118,7 @@ def _carry_out(host: Host, command: str, *words: str, will: str, yes: bool) -> N
     refuse_early(host, command, *words)
     log(will)
     confirm(yes=yes)
-    call_daemon(host, command.title().replace("-", ""), *words)  # «go-alone» is GoAlone there
+    call_daemon(host, command.title().replace("-", ""), *words)  # «go-alone» becomes GoAlone
 
 
 def _release(boot_set: Mapping[str, Any] | None) -> str:

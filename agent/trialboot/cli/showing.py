@@ -15,7 +15,7 @@ _UNKNOWN_CHANGE: Final = 2
 
 
 def status(host: Host, *, as_json: bool, short: bool, exit_code: bool) -> int:
-    """Print where this host stands."""
+    """Print the status of this host."""
     is_for_people = not (as_json or short or exit_code)
     try:
         state = looking.read_seen_state(host) if is_for_people else statefile.read_state(host)
@@ -66,9 +66,9 @@ def why(host: Host, *, as_json: bool) -> int:
 
 
 def _not_known(error: HostError, code: int, *, as_json: bool) -> int:
-    """Answer a program that has asked for an exit code, and return that.
+    """Print an error for a caller that has asked for an exit code, and return that code.
 
-    Monitoring shows what is on the standard output; a reader of JSON wants nothing else there.
+    Monitoring shows standard output; a JSON consumer wants nothing but JSON there.
     """
     if as_json:
         log(f"trialboot: {error}")
@@ -78,7 +78,7 @@ def _not_known(error: HostError, code: int, *, as_json: bool) -> int:
 
 
 def _with_age(age: Sequence[str], lines: Sequence[str]) -> list[str]:
-    """Return a screen below what is said of a dead daemon: nothing goes on by itself then."""
+    """Put the warning about a stale state first, and drop the advice, which assumes a daemon."""
     return [*age, *(line for line in lines if not (age and line.startswith("to do: ")))]
 
 

@@ -65,12 +65,12 @@ def contract(host: Host, *, as_json: bool, forget: bool) -> int:
 def _forget(host: Host) -> int:
     """Move the contract aside, for example if this node's network has changed on purpose.
 
-    Who answered this node's packets is forgotten with it.
+    The record of which targets answered this node's packets is forgotten with it.
     """
     if not learned.contracts(host):
         raise HostError("nothing was learned yet: there is nothing to forget")
     aside = store.set_aside(host, store.CONTRACTS)
-    # An empty record says that this was meant: a missing one would be written anew from its copy.
+    # An empty record shows that this is intended: a missing one would be restored from its copy.
     store.save(host, store.CONTRACTS, ())
     record_repair.forget(host, store.CONTRACTS)
     proof.forget(host)
@@ -81,7 +81,7 @@ def _forget(host: Host) -> int:
 def run(host: Host, *, port: int, once: bool) -> int:
     """Do the work of daemon and workers once in this process, and change nothing.
 
-    Then serve the metrics at `port` until interrupted, unless once is enough.
+    Then serve the metrics at `port` until interrupted, unless `once` is set.
     """
     log("observe mode: nothing of this host is changed")
     outlook = None

@@ -21,7 +21,7 @@ def read_state_now(host: Host) -> dict[str, Any]:
     trial = store.read_trial(host)
     outlook = read_outlook_now(host, trial)
     config = read_config(host)
-    # A FleetLock server answers only to the reboot itself.
+    # A FleetLock server is only asked at shutdown.
     no_permission = "" if config.fleet.lock else read_why_no_permission(host, trial)
     return state_of_now(host, str(config.mode), trial, outlook, no_permission)
 

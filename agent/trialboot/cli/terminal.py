@@ -1,7 +1,7 @@
 """Prints answers to standard output, and messages to standard error.
 
-On a terminal, lines are broken between words, and what is bad begins in red. Elsewhere they stay
-whole and plain, so that grep finds them.
+On a terminal, lines are wrapped between words, and lines with bad news begin in red. Elsewhere
+they stay whole and plain, so that grep finds them.
 """
 
 import os
@@ -22,14 +22,14 @@ _FOR_ROOT: Final = regex(
     r"|systemctl (?:reboot|reset-failed|restart|start|stop)\b|journalctl\b"
     r")|(?<=«)(?=(?:apt-get|apt-mark|dnf|dpkg) )"
 )
-"""The place before a command that a text names, and that only root can use."""
+"""Matches the position before a command in a message, if only root can use that command."""
 
 
 _BAD: Final = regex(
     r"^(?:network worse than before|failed|stranded|verdict: worse|no|danger|trouble|packages"
     r"|No reboot yet|blocks arming|not armed|trialbootd does not run)(?=[:;.]|$)"
 )
-"""Begins the lines of what is bad, or blocks something."""
+"""Matches the start of a line that reports something bad or blocking."""
 _RED: Final = "\x1b[31m\\g<0>\x1b[m"
 
 
@@ -59,19 +59,19 @@ def _write(stream: TextIO, lines: Sequence[str]) -> None:
         lines = [_FOR_ROOT.sub("sudo ", line) for line in lines]
     if stream.isatty():
         lines = [*map(with_plain_quotes, wrapped(lines, width_of(stream)))]
-        # Who has set NO_COLOR wants none (no-color.org).
+        # NO_COLOR turns colors off (no-color.org).
         if os.environ.get("TERM", "") not in {"", "dumb"} and not os.environ.get("NO_COLOR"):
             lines = [_BAD.sub(_RED, line) for line in lines]
     write(stream, "".join(f"{line}\n" for line in lines))
 
 
 def width_of(stream: TextIO) -> int:
-    """Return the columns of a terminal; of anything else, more than a line can have."""
+    """Return the columns of a terminal; `sys.maxsize` for any other stream."""
     if not stream.isatty():
         return sys.maxsize
     try:
         return os.get_terminal_size(stream.fileno()).columns or WIDTH
-    except OSError:  # it does not say
+    except OSError:  # the terminal does not report its size
         return WIDTH
 
 

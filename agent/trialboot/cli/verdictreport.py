@@ -24,7 +24,7 @@ _ANSWERS: Final = {
 
 
 def verdict_lines(verdict: Verdict) -> list[str]:
-    """Return lines on the outcome, on each check with its reasons, and on the evidence."""
+    """Return lines for the outcome, for each check with its reasons, and for the evidence."""
     noted = {note for check in verdict.checks for note in check.notes}
     checked = {reason for check in verdict.checks for reason in check.reasons}
     return [
@@ -47,7 +47,7 @@ def _check_lines(check: Check) -> Iterable[str]:
 
 
 def contract_lines(contract: Contract | Unknown | None, amendments: Amendments) -> list[str]:
-    """Return a line for each promise of this node's network, as the operator's file writes it."""
+    """Return a line for each promise of the contract, in the syntax of the operator's file."""
     if contract is None:
         return ["Nothing was learned yet: a contract is learned from the first sound verdict."]
     if isinstance(contract, Unknown):

@@ -1,15 +1,15 @@
-"""trialbootd: the one process that stays. It holds the trial, starts workers, and waits.
+"""trialbootd: the only long-running process. It holds the trial, starts workers, and waits.
 
 It sleeps until a timer is due, a job of systemd has ended, a package hook has left a note, boot
 files have changed, or somebody calls a method on the bus (`process.Daemon` is that loop). Then it
 starts a worker: a oneshot service that reads the host (`trialboot-snapshot`) or judges the network
 (`trialboot-verify`), and leaves its result in a file. When the worker has ended, the daemon reads
-that file and makes an event of it.
+that file and turns it into an event.
 
 The daemon itself decides nothing: `step` in core/trial/machine.py returns what an event changes in
 the trial, and the actions that follow. This decision is stored in /var/lib/trialboot/decision.json
-before its first action is performed, and again after each one (`performing`). So a daemon that is
-killed, or a machine that loses its power, continues with the rest. The actions are performed by
+before its first action is performed, and again after each one (`performing`). So after a kill or a
+power cut the daemon continues with the remaining actions. They are performed by
 `trial.TrialRunner`: the pin worker writes to the boot loader, the node worker to the API server,
 and logind reboots.
 """
@@ -22,7 +22,7 @@ from trialboot.host.door import call_bus
 
 
 def main() -> int:
-    """Run the daemon; with any word behind its name, only answer that."""
+    """Run the daemon; with arguments, only print the help, the version or a usage error."""
     if len(sys.argv) > 1:
         return _answer(sys.argv[1:])
     from trialboot.daemon.process import main as run  # noqa: PLC0415  only the daemon needs the bus
@@ -34,15 +34,15 @@ def main() -> int:
 
 
 def _forget_this_start() -> None:
-    """Reset the start limit: after a mistake is corrected the daemon can be started at once."""
+    """Reset the start limit, so that the daemon can start as soon as the mistake is corrected."""
     systemd = ("org.freedesktop.systemd1", "/org/freedesktop/systemd1")
     with suppress(HostError):
         call_bus(*systemd, f"{systemd[0]}.Manager", "ResetFailedUnit", "trialbootd.service")
 
 
 def _answer(words: list[str]) -> int:
-    """Print help or version; anything else is wrong usage, and ends this process with 2."""
-    from argparse import ArgumentParser  # noqa: PLC0415  the daemon does without it
+    """Print the help or the version. Any other argument is a usage error, and exits with 2."""
+    from argparse import ArgumentParser  # noqa: PLC0415  the daemon does not need it
 
     from trialboot import __version__  # noqa: PLC0415  as above
 

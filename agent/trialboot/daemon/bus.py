@@ -1,4 +1,4 @@
-"""The system bus: our name and methods, and what systemd and logind answer.
+"""The system bus: the daemon's name and methods, and its calls to systemd and logind.
 
 dbus-python adds its watches to a GLib main context. ctypes iterates that context, so PyGObject
 (2 to 8 MiB) is not needed. Only one thread uses the bus.
@@ -21,7 +21,7 @@ from trialboot.host.systemd import NAME as SYSTEMD
 NAME: Final = "org.trialboot1"
 PATH: Final = "/org/trialboot1"
 INTERFACE: Final = "org.trialboot1.Manager"
-_GLIB: Final = "libglib-2.0.so.0"  # by its soname: ctypes' own search would start programs
+_GLIB: Final = "libglib-2.0.so.0"  # by soname: ctypes' library search would start programs
 _LOGIND: Final = "org.freedesktop.login1"
 _LEAVING: Final = ("shutdown.target", "rescue.target", "emergency.target")
 _ACTIVE_STATE, _JOB_TYPE, _JOB_PATH, _UP = 3, 8, 9, ("active", "activating", "reloading")
@@ -32,7 +32,7 @@ JobDone = Callable[[str, str, str], None]
 
 
 class Manager(dbus.service.Object):
-    """The daemon's methods on the bus. Root may call all, others only `Status` (bus policy)."""
+    """The daemon's bus methods. The bus policy allows all to root, and only `Status` to others."""
 
     def __init__(
         self,
@@ -49,7 +49,7 @@ class Manager(dbus.service.Object):
 
     @dbus.service.signal(INTERFACE, signature="ss")
     def PhaseChanged(self, phase: str, meaning: str) -> None:
-        """Signal that the phase has changed; `Status` has the rest."""
+        """Signal that the phase has changed; `Status` returns the details."""
 
     @dbus.service.method(INTERFACE, out_signature="s")
     def Status(self) -> str:
@@ -60,7 +60,7 @@ class Manager(dbus.service.Object):
     def WhyNot(self, request: list[str], sender: str | None = None) -> str:
         """Return why a request would be refused now; empty if it would not. Nothing is done.
 
-        The request is a command's name, and the arguments of the method that carries it out.
+        A request is a command's name, followed by the arguments of the method that carries it out.
         """
         self._refuse_others(sender)
         return one_line(self._why_not(tuple(map(str, request))))
@@ -72,7 +72,7 @@ class Manager(dbus.service.Object):
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
     def Allow(self, sender: str | None = None) -> None:
-        """Allow the boot set that a failed pre-check refuses to be tried."""
+        """Allow a trial of the boot set that a failed pre-check has refused."""
         self._request_as_root("allow", sender)
 
     @dbus.service.method(INTERFACE, in_signature="ss", sender_keyword="sender")
@@ -92,12 +92,12 @@ class Manager(dbus.service.Object):
 
     @dbus.service.method(INTERFACE, in_signature="s", sender_keyword="sender")
     def RollBack(self, why: str, sender: str | None = None) -> None:
-        """Make what runs a failed boot set, and reboot into the boot set before it."""
+        """Mark the running boot set as failed, and reboot into the one before it."""
         self._request_as_root("roll-back", sender, why)
 
     @dbus.service.method(INTERFACE, in_signature="s", sender_keyword="sender")
     def Bless(self, why: str, sender: str | None = None) -> None:
-        """Make what runs the known-good."""
+        """Make the running boot set the known-good."""
         self._request_as_root("bless", sender, why)
 
     @dbus.service.method(INTERFACE, in_signature="s", sender_keyword="sender")
@@ -117,17 +117,17 @@ class Manager(dbus.service.Object):
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
     def Look(self, sender: str | None = None) -> None:
-        """Read once more what the next boot changes."""
+        """Take a new snapshot of the next boot."""
         self._request_as_root("snapshot", sender)
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
     def LookAtNode(self, sender: str | None = None) -> None:
-        """Look whether the Node object in the cluster says what it should."""
+        """Check whether the Node object in the cluster matches the desired state."""
         self._request_as_root("node", sender)
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
     def LookAtBoard(self, sender: str | None = None) -> None:
-        """Read the rollout board again: a reboot may try the change that waits by now."""
+        """Read the rollout board again: the waiting candidate may have permission by now."""
         self._request_as_root("fleet", sender)
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
@@ -136,7 +136,7 @@ class Manager(dbus.service.Object):
         self._request_as_root("reload", sender)
 
     def _refuse_others(self, sender: str | None) -> None:
-        """Raise an error of the bus unless root has called."""
+        """Raise a D-Bus error unless the caller is root."""
         # The bus policy requires root already, but an operator can edit that file.
         if self._connection.get_unix_user(sender) != 0:
             raise dbus.exceptions.DBusException(
@@ -154,7 +154,7 @@ class Manager(dbus.service.Object):
 
 
 class Bus:
-    """The one connection of the daemon."""
+    """The daemon's only connection to the system bus."""
 
     def __init__(self) -> None:
         DBusGMainLoop(set_as_default=True)
@@ -187,7 +187,7 @@ class Bus:
             )
 
     def watch_jobs(self, done: JobDone) -> None:
-        """Call `done` whenever a job of systemd ends."""
+        """Call `done` whenever a systemd job ends."""
         call_bus(*MANAGER, "Subscribe")
         self._hear(
             SYSTEMD,
@@ -200,9 +200,9 @@ class Bus:
         self._hear(SYSTEMD, "StartupFinished", lambda *_times: finished())
 
     def watch_shutdown(self, ordered: Callable[[], None], called_off: Callable[[], None]) -> None:
-        """Call `ordered` when somebody orders a shutdown.
+        """Call `ordered` when a shutdown is ordered, and `called_off` when it is cancelled.
 
-        The services go on as long as somebody delays it: the kubelet ends pods meanwhile.
+        Services keep running while a program delays the shutdown, as the kubelet does to end pods.
         """
         self._hear(
             _LOGIND, "PrepareForShutdown", lambda begins: ordered() if begins else called_off()
@@ -218,7 +218,7 @@ class Bus:
         )
 
     def has_started(self) -> bool:
-        """Return whether `StartupFinished` was sent: all jobs of the start had ended once.
+        """Return whether `StartupFinished` was sent: all startup jobs have ended.
 
         See `manager_check_finished` in systemd's src/core/manager.c. Raises `HostError`.
         """
@@ -227,7 +227,7 @@ class Bus:
     def seconds_before_kernel(self) -> float:
         """Return how long firmware and boot loader took; 0 if the firmware does not report it.
 
-        It does on UEFI hosts, through ACPI or systemd-boot. Raises `HostError`.
+        UEFI hosts report it, through ACPI or systemd-boot. Raises `HostError`.
         """
         return float(_property(SYSTEMD, "FirmwareTimestampMonotonic")) / 1e6
 
@@ -238,7 +238,7 @@ class Bus:
     def job_of(self, unit: str) -> str:
         """Return the path of a unit's job, or an empty string. Raises `HostError`.
 
-        A oneshot service has its job until it has ended.
+        A oneshot service keeps its job until it exits.
         """
         (status,) = call_bus(*MANAGER, "ListUnitsByNames", dbus.Array([unit], signature="s"))
         return "" if str(status[_JOB_PATH]) == "/" else str(status[_JOB_PATH])
@@ -246,12 +246,11 @@ class Bus:
     def is_leaving(self) -> bool:
         """Return whether the system shuts down, soft-reboots or enters rescue mode.
 
-        True from the instant at which logind informs the services that delay a shutdown (the
-        kubelet then begins to end pods), or at which systemd queues the jobs for it. So it is
-        already true when we learn that one of these jobs has cancelled another. `SystemState`
-        cannot replace this: it is `starting` while any job of the boot is left, the cancelled one
-        included (`manager_state`, systemd's src/core/manager.c). Raises `HostError` where systemd
-        or logind does not answer.
+        True as soon as logind informs the services that delay a shutdown (the kubelet then begins
+        to end pods), or systemd queues the shutdown jobs. So it is already true when we learn that
+        one of these jobs has cancelled another. `SystemState` cannot replace this: it is
+        `starting` while any boot job is left, including the cancelled one (`manager_state`,
+        systemd's src/core/manager.c). Raises `HostError` if systemd or logind does not answer.
         """
         units = call_bus(*MANAGER, "ListUnitsByNames", dbus.Array(_LEAVING, signature="s"))
         if any(str(unit[_ACTIVE_STATE]) in _UP or unit[_JOB_TYPE] == "start" for unit in units):

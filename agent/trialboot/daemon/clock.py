@@ -1,4 +1,4 @@
-"""Measures time by this host's clock: only one that is right may end what has an end."""
+"""Measures time by this host's clock. Only a correct clock may make anything expire."""
 
 from contextlib import suppress
 from dataclasses import replace
@@ -13,7 +13,7 @@ from trialboot.writers import store
 
 
 class ClockWatch:
-    """How the clock has run since this process first asked."""
+    """Tracks how the clock has run since this process first checked it."""
 
     def __init__(self, host: Host) -> None:
         self._host = host
@@ -23,27 +23,27 @@ class ClockWatch:
         """Return whether the clock is synchronised, or has run evenly for hours."""
         now = self._host.monotonic()
         run = follow(self._run, clock=self._host.now().timestamp(), monotonic=now)
-        if not run.synchronised:  # else nothing has to be asked: it has not jumped since
+        if not run.synchronised:  # otherwise it has not jumped since it was seen synchronised
             run = replace(run, synchronised=read_synchronised(self._host) is True)
         self._run = run
         return is_right(run, monotonic=now)
 
 
 class UnknownTime:
-    """The time since the host's own next boot is not known, also before this process began.
+    """Measures for how long the wanted boot set has been unknown, across restarts of the daemon.
 
-    What was before counts only while the clock is right: else a node that boots with a clock that
-    is ahead would give its boot loader back at once.
+    Time before this process started counts only while the clock is correct. Otherwise a node that
+    boots with its clock ahead would give its boot loader back at once.
     """
 
     def __init__(self, host: Host) -> None:
         self._host = host
         self._clock = ClockWatch(host)
         self._since = 0.0
-        """When this process first did not know it, on the clock of `Host.monotonic`, or 0."""
+        """When this process first found it unknown, by `Host.monotonic`; 0 while it is known."""
 
     def seconds(self) -> float:
-        """Return the time until now, and begin to count where it was known before."""
+        """Return the seconds counted so far. The first call starts the count."""
         self._since = self._since or self._host.monotonic()
         here = self._host.monotonic() - self._since
         if not self._clock.is_right():
@@ -52,16 +52,16 @@ class UnknownTime:
         try:
             began = datetime.fromisoformat(str(since).replace("Z", "+00:00"))
             passed = (self._host.now() - began).total_seconds()
-        except (ValueError, TypeError):  # there is none yet, or it is damaged
+        except (ValueError, TypeError):  # the record is missing or damaged
             passed = -1.0
         if passed < 0:  # or it was stored by a clock that was ahead
             began = self._host.now() - timedelta(seconds=here)
-            with suppress(StoreError):  # on a full disk the next process begins anew
+            with suppress(StoreError):  # on a full disk the next process counts from zero
                 store.save(self._host, store.UNKNOWN_SINCE, timestamp_of(began))
         return max(here, passed)
 
     def end(self) -> None:
-        """Count no longer: it is known."""
+        """Stop counting, because the wanted boot set is known again."""
         self._since = 0.0
         with suppress(StoreError):
             store.remove(self._host, store.UNKNOWN_SINCE)

@@ -1,6 +1,6 @@
 """Keeps this node in step with its fleet, by starting the worker that reads the rollout board.
 
-The boot loader is never touched from here: what a reboot may try is asked by the reboot itself.
+The boot loader is never touched from here: each reboot asks for permission itself.
 """
 
 from collections.abc import Callable
@@ -20,13 +20,13 @@ from trialboot.writers import rebootflag, store
 
 FLEET: Final = "trialboot-fleet.service"
 FIRST_PAUSE: Final = 60.0
-"""Seconds between two looks at least, and before the first repetition of one that has failed."""
+"""Minimum seconds between two polls, and the pause before the first retry of a failed one."""
 LONGEST_RUN: Final = 150.0
-"""Seconds that a look can take, a little more than the unit allows. Its end may be missed."""
+"""Seconds to wait for a poll whose end may be missed: a little more than the unit's limit."""
 
 
 class FleetLooks:
-    """Owns the timer `fleet` of the loop, and this host's flag that asks for a reboot."""
+    """Owns the loop's `fleet` timer, and this host's reboot-required flag."""
 
     def __init__(
         self,
@@ -34,19 +34,19 @@ class FleetLooks:
         boot: BootId,
         present: Callable[[], tuple[Decision, Outlook | None, Config]],
     ) -> None:
-        """`present` returns what decides when the worker has to be started."""
+        """`present` returns the current values that determine when the worker is started."""
         self._host, self._loop, self._publisher, self._jobs = tools
         self._boot = boot
         self._present = present
         self._known: tuple[object, ...] = ()
         self._pause = FIRST_PAUSE
         self._not_before = 0.0
-        """On the clock of `Host.monotonic`."""
+        """The earliest time of the next poll, by `Host.monotonic`."""
 
-    # --- when to look
+    # --- when to poll
 
     def learn(self) -> None:
-        """Set the timer anew if the trial, what would boot next or the configuration is new."""
+        """Reset the timer if the decision, the outlook or the configuration has changed."""
         present = self._present()
         if [*map(id, self._known)] == [*map(id, present)]:
             return
@@ -57,7 +57,7 @@ class FleetLooks:
     def start(self) -> None:
         """Start the worker, if it has anything to do by now.
 
-        While a candidate waits it always has: somebody may want to know whether that may be tried.
+        It always has while a candidate waits: the operator may be asking about its permission.
         """
         waits = self.is_member and armed(self._present()[0].trial) is not None
         if not waits and self._until_next() != 0:
@@ -69,12 +69,12 @@ class FleetLooks:
         self._set_timer()
 
     def end(self, result: str) -> None:
-        """Set the timer for the next look; one that has failed is repeated, ever more rarely."""
+        """Set the timer for the next poll; a failed one is retried with growing pauses."""
         is_member = self._remembered().membership.seen or bool(self._config.fleet.lock)
         if result == "done":
             self._pause = FIRST_PAUSE
             self._publisher.clear_trouble("fleet")
-        elif is_member:  # to others nothing is missing
+        elif is_member:  # a node without a fleet misses nothing
             self._publisher.add_worker_trouble("fleet", result, None)
         self._not_before = self._host.monotonic() + self._pause
         if result != "done":
@@ -103,11 +103,11 @@ class FleetLooks:
     def _until_next(self) -> float | None:
         """Return the seconds until the worker has something to do; None: only after a change.
 
-        It never raises: this is no part of a trial.
+        It never raises, because polling is not part of a trial.
         """
         try:
             return self._decide_next()
-        except (TrialbootError, ValueError, TypeError) as error:  # of a record that was damaged
+        except (TrialbootError, ValueError, TypeError) as error:  # from a damaged record
             self._publisher.set_trouble("fleet", f"when to read the rollout board: {error}")
             return RARELY
 
@@ -119,7 +119,7 @@ class FleetLooks:
         if not self._config.node.enabled:
             return 0.0 if known.membership.seen else None
         if known.trial.boot != self._boot or self._present()[1] is None:
-            return None  # first it is read what runs, and what would boot next
+            return None  # wait for the first snapshot: what runs, and what would boot next
         return until_look(known, now=now)
 
     # --- what follows from the answer
@@ -136,13 +136,13 @@ class FleetLooks:
 
     @property
     def is_member(self) -> bool:
-        """Whether this node asks a board. A FleetLock server answers only to the reboot itself."""
+        """Whether this node uses a rollout board. A FleetLock server is only asked at shutdown."""
         config = self._config
         is_looking = config.node.enabled and not config.fleet.lock
         return is_looking and store.load_membership(self._host).seen
 
     def _set_flag(self) -> None:
-        """Ask for a reboot as others look for it, while it is this node's turn and nobody does."""
+        """Raise the reboot-required flag while it is this node's turn and nobody else does."""
         last, trial = self._remembered().last, self._present()[0].trial
         calls = last is not None and last.calls and last.boot == self._boot
         try:

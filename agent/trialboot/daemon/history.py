@@ -1,4 +1,4 @@
-"""Keeps the history of past boots up to date. What fails here never stops a trial."""
+"""Keeps the history of past boots up to date. A failure here never stops a trial."""
 
 from datetime import timedelta
 
@@ -17,9 +17,9 @@ _RELEASE = "/proc/sys/kernel/osrelease"
 
 
 class Historian:
-    """Writes the history when an event has changed what it says.
+    """Writes the history when an event has changed it.
 
-    It is read anew each time, so the daemon holds none of it in memory.
+    The file is read again each time, so the daemon holds none of it in memory.
     """
 
     def __init__(self, host: Host, boot: BootId) -> None:
@@ -29,14 +29,14 @@ class Historian:
         self._trouble = ""
 
     def record(self, trial: Trial, outlook: Outlook | None) -> None:
-        """Write what has become of the trial. A failure is logged, once for each reason."""
+        """Write the trial's current state. A failure is logged, once for each reason."""
         away = store.load_away(self._host, self._boot)
         if self._seen == (trial, outlook, away):
             return
         try:
             self._record(trial, outlook, away)
-        except Exception as error:  # noqa: BLE001  whatever it is, the trial goes on
-            # The next event makes up for it: an entry is made from the whole trial.
+        except Exception as error:  # noqa: BLE001  no error here may stop the trial
+            # The next event catches up, because an entry is built from the whole trial.
             why = str(error) or type(error).__name__
             if why != self._trouble:
                 journal.log(f"the history is not kept up to date: {why}")
@@ -51,7 +51,7 @@ class Historian:
             journal.log(f"a new history is begun: {history.why}; it was set aside as {aside}")
             history = ()
         if trial.boot != self._boot and all(past.boot != trial.boot for past in history):
-            return  # of the boot before, only the end may be new: what it has proven is kept late
+            return  # an earlier boot's entry may be updated (a blessing ends late), not added
         started = self._host.now() - timedelta(seconds=self._host.uptime())
         seconds = store.load(self._host, store.BOOT_DURATION, float)
         runs = trial.running

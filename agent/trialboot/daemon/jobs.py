@@ -1,4 +1,4 @@
-"""Starts the workers as jobs of systemd, and collects how those jobs ended."""
+"""Starts the workers as systemd jobs, and collects the results of those jobs."""
 
 from collections.abc import Callable
 from typing import Final, NamedTuple
@@ -13,7 +13,7 @@ from trialboot.host.door import Host
 CANCELED: Final = "canceled"
 """The result of a job that another job replaced: the unit, or the whole system, is stopped."""
 _MASKED: Final = " is masked."
-"""How systemd refuses to start such a unit (src/core/transaction.c)."""
+"""The end of systemd's error message for a masked unit (src/core/transaction.c)."""
 
 
 class Jobs:
@@ -27,23 +27,23 @@ class Jobs:
         self._started: dict[str, str] = {}
         """The path of the last job of each unit."""
         self.ended: dict[str, str] = {}
-        """The results of the jobs that have ended, by unit. Who uses them deletes them."""
+        """The results of the jobs that have ended, by unit. The consumer deletes them."""
 
     def watch(self) -> None:
         """Collect the results of jobs from now on."""
         self._bus.watch_jobs(self._add_result)
 
     def _add_result(self, job: str, unit: str, result: str) -> None:
-        # Stopping a worker is a job, too. It ends «done» just after the worker's own job has ended
-        # «canceled», and says nothing about the worker's result. Of units that are not ours, any
-        # job counts.
+        # Stopping a worker is a job, too. It ends with «done» just after the worker's own job has
+        # ended with «canceled», and says nothing about the worker's result. For units that are not
+        # ours, any job counts.
         if not unit.startswith("trialboot-") or job == self._started.get(unit):
             self.ended[unit] = result
 
     def start(self, unit: str, *, may_be_masked: bool = False) -> bool:
         """Queue the start of a unit. Return False, and report a trouble, if systemd refuses.
 
-        It is none where the operator has masked a unit that may be switched off like that.
+        With `may_be_masked`, a masked unit is not a trouble: the operator has switched it off.
         """
         try:
             self._started[unit] = self._bus.start_unit(unit)
@@ -107,7 +107,7 @@ def _asked(question: Callable[[], bool], what: str, *, otherwise: bool) -> bool:
 
 
 class Tools(NamedTuple):
-    """What each part of the daemon works with."""
+    """The objects that all parts of the daemon share."""
 
     host: Host
     loop: Loop

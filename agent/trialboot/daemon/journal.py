@@ -48,7 +48,7 @@ def log_phase(before: Trial, after: Trial) -> None:
 
 
 def log_verdict(verdict: Verdict) -> None:
-    """Log a verdict on this boot with its reasons."""
+    """Log the verdict on this boot with its reasons."""
     text = f"verdict {verdict.outcome}: {'; '.join(verdict.reasons)}"
     _write(logging.INFO, text, MESSAGE_ID=JUDGED, TRIALBOOT_OUTCOME=verdict.outcome)
 
@@ -70,12 +70,12 @@ def log(text: str) -> None:
 
 
 def log_trouble(text: str) -> None:
-    """Log an error, in words that say what to do."""
+    """Log an error; the text should say what to do."""
     _write(logging.ERROR, text, MESSAGE_ID=TROUBLE)
 
 
 def _write(level: int, text: str, **fields: str) -> None:
-    """Write one record: journalctl hides a text with control characters as «blob data»."""
+    """Write one record on one line: journalctl shows control characters as «blob data»."""
     extra = {name: one_line(str(value)) for name, value in fields.items()}
     _log.log(level, "%s", one_line(text), extra=extra)
 
@@ -88,7 +88,7 @@ def notify_supervisor(message: str) -> None:
 
 @cache
 def _systemd() -> ctypes.CDLL | None:
-    """Load the library itself: systemd-python's module of this function loads sockets, too."""
+    """Load libsystemd directly: systemd-python's wrapper would also import `socket`."""
     try:
         return ctypes.CDLL("libsystemd.so.0")
     except OSError:  # a developer's host without systemd

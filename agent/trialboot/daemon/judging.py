@@ -1,4 +1,4 @@
-"""Has the network of this boot verified, and passes each verdict on to the trial."""
+"""Runs the verification of this boot's network, and passes each verdict on to the trial."""
 
 import ctypes
 from contextlib import suppress
@@ -26,7 +26,7 @@ KEEP_OBJECTS: Final = "trialboot-keep-objects.service"
 
 
 class Judging:
-    """Uses what a verification has found; `verifications` knows when the next one is due."""
+    """Handles the result of a verification; `verifications` schedules the next one."""
 
     def __init__(
         self,
@@ -45,17 +45,17 @@ class Judging:
             self._host,
             self._loop,
             start=self._start,
-            # A package run changes the network. The first verdict on a boot, and each one that can
-            # end a trial, does not wait for its end: a node without pods waits for it.
+            # A package run changes the network. But the first verdict on a boot, and any that can
+            # end a trial, do not wait for the run to end, because the node has no pods until then.
             must_wait=lambda: runner.verdict_can_wait and snapshots.is_changing,
             first_delay=self._first_delay,
         )
         self.is_running = False
-        """A verification is running: the verdict so far is an older one."""
+        """A verification is running, so the current verdict is from an earlier one."""
         self._began_unknown = False
-        """It may have begun before it was known what runs."""
+        """The verification may have begun before the running boot set was known."""
         self._was_canceled = False
-        """The last one was stopped, and had no verdict."""
+        """The last verification was stopped before it reached a verdict."""
 
     def end(self, result: str) -> None:
         """Pass on the verdict of a verification, unless it must be repeated."""
@@ -75,26 +75,26 @@ class Judging:
         phase = self._runner.decision.trial.phase
         self._runner.advance(judgement)
         if self._runner.decision.trial.phase is not phase:
-            self._snapshots.tell_stale()  # what would boot next is decided anew
+            self._snapshots.tell_stale()  # the next boot is decided again
         self.verifications.end(self._until_next())
         if judgement.verdict.outcome is Outcome.SOUND:
             self._jobs.start(KEEP_OBJECTS, may_be_masked=True)
-        # A package run delays snapshots, but it may never end. As long as it is not known what
-        # runs, a trial may be on, and needs the snapshot.
+        # A package run delays snapshots, but it may never end. While the running boot set is
+        # unknown, a trial may be in progress, and needs the snapshot.
         if not self._snapshots.runs.manager or not self._runner.knows_what_runs:
             self._snapshots.begin()
-        with suppress(AttributeError):  # another C library than glibc
-            # malloc keeps free memory (malloc_trim(3)), and a start leaves most of it.
+        with suppress(AttributeError):  # the C library is not glibc
+            # malloc holds on to freed memory (malloc_trim(3)), most of it left from startup.
             ctypes.CDLL(None).malloc_trim(0)
 
     def _read_judgement(self, result: str) -> Judgement | None:
-        """Return the verdict, or an unsure one if there is none; None if that is excused."""
+        """Return the judgement, or an unsure one if there is none; None to verify again."""
         record = store.load(self._host, store.JUDGEMENT, Judgement)
         judgement = record if result == "done" and isinstance(record, Judgement) else None
         is_sound = judgement is not None and judgement.verdict.outcome is Outcome.SOUND
         if not is_sound and self._jobs.is_system_leaving():
-            # It was stopped, or saw the network being shut down. The next one counts, in this boot
-            # if the shutdown is called off.
+            # The worker was stopped, or saw the network being shut down. The next verification
+            # counts, in this boot if the shutdown is cancelled.
             journal.log("the system goes down: what was being verified is not judged")
             return None
         if judgement:
@@ -108,7 +108,7 @@ class Judging:
         return Judgement(boot=self._runner.boot, at=self._host.moment(), verdict=verdict)
 
     def _until_next(self) -> float:
-        """Return the seconds until the next one: fewer if a contract can be learned sooner."""
+        """Return the seconds until the next verification: fewer if a contract is due sooner."""
         repeat = self._settings.config.verify.repeat_seconds
         unlearned = store.load(self._host, store.UNLEARNED, Unlearned)
         due = unlearned.seconds if isinstance(unlearned, Unlearned) else 0.0
@@ -125,9 +125,9 @@ class Judging:
     def _is_failure_excused(self, result: str) -> bool:
         """Return whether a verification without a verdict is repeated, and not counted as unsure.
 
-        The first one that somebody stops says nothing about the network; a second one in a row is
-        stopped for a reason. What makes the worker fail (a mistake in contract.toml) can be
-        corrected until the deadline of the trial.
+        One cancellation says nothing about the network; a second one in a row is not an accident.
+        The cause of a worker's failure (such as a mistake in contract.toml) can be corrected until
+        the deadline of the trial.
         """
         if result == CANCELED:
             is_first, self._was_canceled = not self._was_canceled, True
@@ -145,7 +145,7 @@ class Judging:
         self.verifications.end(pause)
 
     def _start(self) -> bool:
-        # One that an earlier daemon has started goes on, and may not know what runs.
+        # A verification started by an earlier daemon continues, and may not know what runs.
         knows_what_runs = self._runner.knows_what_runs
         self._began_unknown = not knows_what_runs or self._jobs.is_running(VERIFY)
         self.is_running = self._jobs.start(VERIFY)
@@ -153,11 +153,11 @@ class Judging:
         return self.is_running
 
     def _first_delay(self) -> float:
-        """Return for how many seconds the first verification waits until the system has started.
+        """Return how many seconds the first verification may wait for system startup to finish.
 
-        A long start is waited for only as long as that delays no verdict: there is none before
-        `minimum_settle_seconds` of uptime. If boot-check runs, the start of the system waits for
-        the verdict, and must not be waited for.
+        It waits only as long as that delays no verdict: there is none before
+        `minimum_settle_seconds` of uptime. If boot-check is running, startup waits for the
+        verdict, so the verification must not wait for startup.
         """
         if not self._jobs.is_system_starting() or self._jobs.is_running(BOOT_CHECK):
             return 0.0

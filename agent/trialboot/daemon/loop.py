@@ -19,11 +19,11 @@ class Loop:
         self._host = host
         self._timers: dict[str, float] = {}
         self._bursts: dict[str, float] = {}
-        """When the first one of a burst asked for a timer, while that is set."""
+        """For each timer that is set by a burst: the time of the burst's first request."""
         self._epoll = select.epoll()
         self._calls: dict[int, Callable[[], object]] = {}
         self._pipe: tuple[int, ...] = ()
-        """It becomes readable when a signal has arrived."""
+        """The wakeup pipe, which becomes readable when a signal arrives."""
 
     def watch(self, descriptor: int, call: Callable[[], object]) -> None:
         """Call `call` whenever a descriptor is readable."""
@@ -31,7 +31,7 @@ class Loop:
         self._epoll.register(descriptor, select.EPOLLIN)
 
     def drain(self, descriptor: int, call: Callable[[], object]) -> None:
-        """Do the same for a non-blocking descriptor whose content does not matter (inotify)."""
+        """Like `watch`, for a non-blocking descriptor whose content is irrelevant (inotify)."""
 
         def discard_and_call() -> None:
             self.discard(descriptor)
@@ -41,7 +41,7 @@ class Loop:
 
     @staticmethod
     def discard(descriptor: int) -> None:
-        """Read and drop all that is waiting on a drained descriptor, without a call."""
+        """Read and drop all pending data of a drained descriptor, without its callback."""
         with suppress(BlockingIOError):
             while os.read(descriptor, 65536):
                 pass
@@ -55,19 +55,19 @@ class Loop:
         self.drain(reading, lambda: None)
 
     def close(self) -> None:
-        """Close what the loop has opened."""
+        """Close the loop's own descriptors."""
         self._epoll.close()
         for each in self._pipe:
             os.close(each)
 
     def set_timer(self, name: str, seconds: float) -> None:
-        """Set a timer, or set it anew: it is due after so many seconds."""
+        """Set or reset a timer, to be due after `seconds`."""
         self._timers[name] = self._host.monotonic() + seconds
 
     def set_timer_after_burst(self, name: str, quiet: float) -> None:
-        """Set a timer for when nothing has asked for it for `quiet` seconds.
+        """Set a timer that is due once it has not been requested for `quiet` seconds.
 
-        What asks again and again delays it for `LONGEST_BURST` at most.
+        Repeated requests postpone it for `LONGEST_BURST` at most.
         """
         now = self._host.monotonic()
         if now - self._bursts.setdefault(name, now) < LONGEST_BURST:
@@ -79,7 +79,7 @@ class Loop:
         self._bursts.pop(name, None)
 
     def is_set(self, name: str) -> bool:
-        """Return whether a timer is set and not taken yet."""
+        """Return whether a timer is set, and `take_due` has not returned it yet."""
         return name in self._timers
 
     def take_due(self) -> list[str]:
@@ -91,12 +91,12 @@ class Loop:
         return due
 
     def sleep(self) -> None:
-        """Wait for a descriptor or the next timer; then call what watches the descriptor."""
+        """Wait for a descriptor or the next timer; then run the descriptor's callback."""
         now = self._host.monotonic()
         waits = [at - now for at in self._timers.values()]
         self.wait(min(waits) if waits else None)
 
     def wait(self, seconds: float | None) -> None:
-        """Do the same, but wait for at most so many seconds and ignore the timers."""
+        """Like `sleep`, but wait for at most `seconds` and ignore the timers."""
         for descriptor, _ in self._epoll.poll(seconds if seconds is None else max(0.0, seconds)):
             self._calls[descriptor]()

@@ -1,8 +1,8 @@
-"""Keeps the Node object as the trial wants it, by starting the node worker.
+"""Keeps the Node object in the desired state, by starting the node worker.
 
-The worker is started until the API server has accepted the desired state. After that it looks
-whether the Node still says so: programs that know nothing of the trial take a cordon off, a Node
-that is deleted and registered again has none, and a restored etcd brings an old one back.
+The worker is started until the API server has accepted the desired state. After that it checks
+that the Node still matches: programs that know nothing of the trial remove cordons, a Node that is
+deleted and registered again has none, and a restored etcd brings an old one back.
 """
 
 from collections.abc import Callable
@@ -18,19 +18,19 @@ from trialboot.writers import store
 
 NODE: Final = "trialboot-node.service"
 LIMIT: Final = 20.0
-"""Seconds for which a rollback waits until the API server knows why."""
+"""Seconds that a rollback waits for its reason to reach the API server."""
 LONGEST_RUN: Final = 150.0
-"""Seconds that the worker can take, a little more than the unit allows. Its end may be missed."""
+"""Seconds to wait for a worker whose end may be missed: a little more than the unit's limit."""
 FIRST_PAUSE, LONGEST_PAUSE = 5.0, 60.0
 """Seconds between two attempts to reach the API server: at first, and at most."""
 SOON, RARELY = 45.0, 3600.0
-"""Seconds between two looks at a cordon: at ours, and at one that somebody else has left for long.
+"""Seconds between two checks of a cordon: of ours, and of a foreign one that has stayed long.
 
-The API server remembers for 75 seconds at least that pods were evicted. If it goes on refusing, it
-is asked `RARELY`.
+The API server remembers evictions of pods for at least 75 seconds. If it keeps refusing our
+requests, it is asked `RARELY`.
 """
 DAILY: Final = 86400.0
-"""Seconds between two looks at a node that is ready for pods."""
+"""Seconds between two checks of a node that is ready for pods."""
 
 
 class NodeObject:
@@ -41,13 +41,13 @@ class NodeObject:
         self._is_enabled = is_enabled
         self._pause = FIRST_PAUSE
         self._is_refused = False
-        """The API server has refused the last attempt by its rules."""
+        """The API server refused the last attempt by policy."""
         self.seen_at = NEVER
-        """When this process has last seen the Node object; empty if it has not."""
+        """When this process last saw the Node object; empty if it has not."""
 
     @property
     def is_behind(self) -> bool:
-        """Whether the Node object does not say yet what it should."""
+        """Whether the desired state has not reached the Node object yet."""
         return self._is_enabled() and not store.is_delivered(self._host)
 
     def _desired(self) -> DesiredState | None:
@@ -76,11 +76,11 @@ class NodeObject:
         if not self._is_refused:
             self._pause = FIRST_PAUSE
         elif before and (before.reason, before.cordoned) == (desired.reason, desired.cordoned):
-            return  # nothing new is worth another refusal: the timer is set
+            return  # it would only be refused again, and the timer is already set
         self._loop.set_timer("node", 0)
 
     def start(self) -> None:
-        """Start the node worker, which delivers the desired state or looks at the Node.
+        """Start the node worker, which delivers the desired state or checks the Node.
 
         The desired state of another boot is not delivered.
         """
@@ -94,7 +94,7 @@ class NodeObject:
             self._loop.set_timer("node", LONGEST_PAUSE)
 
     def end(self, result: str) -> None:
-        """Set the timer for the next attempt or look."""
+        """Set the timer for the next attempt or check."""
         if result == "done":
             self._is_refused = False
             self.seen_at = self._host.moment()
@@ -102,7 +102,7 @@ class NodeObject:
         else:
             self._is_refused = self._publisher.was_refused("node")
             self._publisher.add_worker_trouble("node", result, None)
-        if result != "done" or self.is_behind:  # or there is another desired state since it began
+        if result != "done" or self.is_behind:  # or the desired state has changed meanwhile
             self._loop.set_timer("node", self._pause)
             self._pause = min(2 * self._pause, self._longest_pause())
         else:
@@ -112,7 +112,7 @@ class NodeObject:
 
     def _longest_pause(self) -> float:
         if self._is_refused:
-            # A cordon that stands is looked at all the same, whatever else is refused.
+            # An existing cordon is still checked often, even if other requests are refused.
             return SOON if self._wants_cordon and not self.is_behind else RARELY
         # Until a candidate is cordoned, it gets pods as soon as the API server is back.
         is_urgent = self._wants_cordon and self._host.uptime() < AFTER_BOOT
@@ -120,14 +120,14 @@ class NodeObject:
 
     def _until_next_look(self) -> float:
         if self._wants_cordon:
-            return SOON  # somebody may drain the node, above all one that waits for a person
+            return SOON  # somebody may drain the node, especially if it waits for an operator
         seen = store.load_delivered(self._host)
         if isinstance(seen, store.Delivered) and (seen.cordoned or seen.ready is False):
             return SOON if self._host.uptime() < AFTER_BOOT else RARELY
         return DAILY
 
     def hurry(self) -> None:
-        """Deliver what waits before a reboot, for some seconds at most. Never raises."""
+        """Deliver a pending desired state before a reboot, within `LIMIT`. Never raises."""
         if not self.is_behind:
             return
         try:

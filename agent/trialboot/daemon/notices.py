@@ -1,7 +1,7 @@
 """Reports events to the operator's programs: queues each, and starts the notify worker.
 
-A program never delays a trial; before a rollback it gets a few seconds. What was not delivered
-stays on disk, and follows after the reboot.
+A program never delays a trial; before a rollback it gets a few seconds. Undelivered events stay on
+disk, and are delivered after the reboot.
 """
 
 from contextlib import suppress
@@ -22,24 +22,24 @@ FIRST_PAUSE, LONGEST_PAUSE = 60.0, 14400.0
 """Seconds between two attempts to deliver: at first, and at most."""
 _LONGER: Final = 4
 KNOWN: Final = f"{store.STATE}/notified.json"
-"""The state of the last event: what was decided just before a power cut is reported after it."""
+"""The state at the last event, so that a decision just before a power cut is reported after it."""
 
 
 class Notices:
     """Owns the timer `notify` of the loop."""
 
     def __init__(self, tools: Tools, decision: Decision) -> None:
-        """`decision` is the stored one: where no older state is known, events count from there."""
+        """`decision` is the stored one: if no older state is known, events are counted from it."""
         self._host, self._loop, self._publisher, self._jobs = tools
         self._pause = FIRST_PAUSE
         known = store.load(self._host, KNOWN, Known)
         self._known = known if isinstance(known, Known) else Known(trial=decision.trial)
 
     def learn(self, decision: Decision, damage: tuple[str, ...] | None) -> None:
-        """Queue what has happened since the last call. Never raises: it is no part of a trial.
+        """Queue the events since the last call. Never raises, as it is not part of a trial.
 
-        `damage` is what the known-good has lost on disk, or None before the first snapshot. What
-        cannot be queued now follows with the next call.
+        `damage` is what the known-good has lost on disk, or None before the first snapshot. Events
+        that cannot be queued now are queued by the next call.
         """
         lost = self._known.damage if damage is None else damage
         after = replace(self._known, trial=decision.trial, damage=lost)
@@ -47,19 +47,19 @@ class Notices:
             return
         try:
             self._known = self._queue(self._known, after)
-        except Exception as error:  # noqa: BLE001  whatever it is, the trial goes on
+        except Exception as error:  # noqa: BLE001  no error here may stop the trial
             self._publisher.set_trouble("notices", str(error) or type(error).__name__)
         else:
             self._publisher.clear_trouble("notices")
 
     def _queue(self, before: Known, after: Known) -> Known:
-        """Store the events between two states; return the later one, with what is told."""
+        """Queue the events between two states; return the later one, with `alarmed` updated."""
         programs = read_notifiers(self._host)
         if not programs:
-            # The first program hears of what happens from then on.
+            # A program that is added later gets only the events from then on.
             self._host.path(KNOWN).unlink(missing_ok=True)
             return replace(after, alarmed=False)
-        from trialboot.core.trial import telling  # noqa: PLC0415  few have programs
+        from trialboot.core.trial import telling  # noqa: PLC0415  few hosts have programs
 
         events = telling.notifications(before, after, self._host.moment())
         if events:
@@ -79,7 +79,7 @@ class Notices:
         return after
 
     def start(self) -> None:
-        """Start the worker, if a program has not got everything yet."""
+        """Start the worker if any event is still undelivered."""
         if notices.is_any_waiting(self._host):
             self._loop.set_timer("notify", LONGEST_PAUSE)  # its end may be missed
             self._jobs.start(NOTIFY)
@@ -97,7 +97,7 @@ class Notices:
         self._publisher.write()
 
     def hurry(self) -> None:
-        """Deliver what waits before a reboot, for a few seconds at most. Never raises."""
+        """Deliver pending events before a reboot, for a few seconds at most. Never raises."""
         if not notices.is_any_waiting(self._host):
             return
         try:

@@ -1,8 +1,8 @@
 """The journal of package transactions on disk, made from hook notes and package databases.
 
-A note is deleted only after the journal that has it is stored, and a package list is replaced only
-after the journal that has the difference is stored. So a power cut in between means that the same
-is read again; core/packages/transactions.py then counts it only once.
+A note is deleted only after the journal that contains it is stored, and a package list is replaced
+only after the journal that contains the difference is stored. So after a power cut in between, the
+same input is read again; core/packages/transactions.py counts it only once.
 """
 
 from contextlib import suppress
@@ -23,7 +23,7 @@ from trialboot.writers import store
 
 JOURNAL: Final = f"{store.STATE}/transactions.json"
 MOST_BYTES: Final = 8 << 20
-"""A larger journal is not ours: the rows of ours are limited, and the daemon has little memory."""
+"""The maximum size of the journal. Ours has a limited number of rows, and memory is tight."""
 
 
 class PackageRuns:
@@ -62,16 +62,16 @@ class PackageRuns:
     @property
     def touches_boot(self) -> bool:
         """Whether the last run has changed a package that boot sets are made of."""
-        if not self.journal:  # a note may be of no run
+        if not self.journal:  # a note need not belong to a run
             return False
         run = self.journal[-1]
         changes = () if isinstance(run.changes, Unknown) else run.changes
         return touches_boot((*run.planned, *(row.name for row in changes)))
 
     def add_notes(self) -> tuple[Note, ...]:
-        """Move the notes of the hooks into the journal, and return them. Close a run that is dead.
+        """Move the hooks' notes into the journal, and return them. Close a run that has died.
 
-        On `StoreError` they stay.
+        On `StoreError` the notes stay in the spool.
         """
         spooled = spool.read_notes(self._host)
         journal = add_notes(
@@ -99,7 +99,7 @@ class PackageRuns:
         )
         self._store(journal)
         # A list replaces the older one only once the journal has their difference. Without an
-        # older list there is none, and the new one becomes the first.
+        # older list there is no difference, and the new list becomes the first.
         if isinstance(outlook.packages, tuple) or not isinstance(
             store.load(self._host, store.PACKAGES, tuple[Package, ...]), tuple
         ):

@@ -1,4 +1,4 @@
-"""In which order a decision is stored and performed, whatever fails and whenever power is lost."""
+"""The order in which a decision is stored and performed, safe against failures and power cuts."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -31,7 +31,7 @@ from trialboot.core.words import Phase
 
 
 class Effects(Protocol):
-    """What is done to the host; `TrialRunner` does it.
+    """The effects on the host, implemented by `TrialRunner`.
 
     Only the order is decided here, so that tests can cut the power between any two effects.
     """
@@ -44,18 +44,18 @@ class Effects(Protocol):
         """Store a decision on disk. Raises `StoreError` if the disk is full or broken."""
 
     def save_for_this_boot(self, decision: Decision) -> None:
-        """Store a decision for this boot alone, where the pin worker finds it."""
+        """Store a decision for this boot only, where the pin worker finds it."""
 
     def pin(self, actions: Sequence[Action]) -> None:
         """Perform these loader and vault actions, the first ones of the stored decision."""
 
     def tell(self, desired: DesiredState) -> None:
-        """Store what the Node object should say, and do not wait until it does."""
+        """Store the desired state of the Node object, without waiting for its delivery."""
 
     def reboot(self, why: str) -> None:
         """Reboot. Raises as long as the reboot is wanted and has not happened.
 
-        A reboot that was requested can be called off; then it is still to be performed.
+        A requested reboot can be cancelled; it then remains to be performed.
         """
 
 
@@ -72,19 +72,19 @@ def advance(trial: Trial, event: Event, policy: Policy, effects: Effects) -> Dec
 
 
 def finish(decision: Decision, effects: Effects) -> Decision:
-    """Perform what is left of a stored decision. Each action may be performed twice."""
-    # A one-shot may have been set and booted already, and its candidate may be what runs. If the
-    # disk takes no record, each boot would set it again, and a candidate that panics would loop.
+    """Perform the remaining actions of a stored decision. Each may be performed twice."""
+    # A one-shot may have been set and booted already, and its candidate may be running. If the
+    # disk accepts no record, each boot would set it again, and a panicking candidate would loop.
     sets_one_shot = any(isinstance(action, BootOnce) for action in decision.todo)
     return _perform_all(decision, effects, store_first=sets_one_shot)
 
 
 def overtaking(decision: Decision, event: Event, policy: Policy) -> Event | None:
-    """Return the event as it can be decided before the stored decision is performed, or None.
+    """Return the event if it can be decided before the stored decision is finished, or None.
 
-    Two can. If the armed candidate runs, the rest of arming it is no longer needed; the event says
-    that a one-shot is pending, as it would be if that rest had been performed. And a drill that
-    cannot be prepared can be called off.
+    Two events can. If the armed candidate is running, the rest of arming it is no longer needed;
+    the returned event says that a one-shot is pending, as it would be if that rest had been
+    performed. And a drill that cannot be prepared can be cancelled.
     """
     trial = decision.trial
     if isinstance(event, DrillCalledOff) and trial.drill:
@@ -122,11 +122,11 @@ def _store(decision: Decision, effects: Effects, *, needs_disk: bool) -> None:
 
 
 def may_be_forgotten(decision: Decision) -> bool:
-    """Return whether a decision is performed even if the disk does not take it.
+    """Return whether a decision is performed even if it cannot be stored on disk.
 
-    A full disk must not keep a node on a bad candidate, so this is true for what only runs or ends
-    a trial. The record before it, armed or on trial with this candidate, arms nothing and leads to
-    the same end once the known-good boots.
+    A full disk must not keep a node on a bad candidate, so this is true for decisions that only
+    run or end a trial. The previous record (armed, or on trial with this candidate) arms nothing,
+    and leads to the same result once the known-good boots.
     """
     if any(isinstance(action, Reboot) for action in decision.todo):
         return True
@@ -135,13 +135,13 @@ def may_be_forgotten(decision: Decision) -> bool:
 
 
 def without_failed(decision: Decision, error: TrialbootError) -> Decision | None:
-    """Return the rest of a decision if it is performed although its first action has failed.
+    """Return the rest of a decision if it continues after its first action failed, or None.
 
-    - `Unpin`: a later snapshot requests it again, and until then all says that the loader is held.
+    - `Unpin`: a later snapshot requests it again; until then the loader is reported as pinned.
     - `Repair`: the next snapshot requests it again, and it must not delay a verdict.
     - `GiveUp`: the next run of the pin worker deletes what is still there.
-    - `Tell` before a reboot: the cluster is told again after it. Also during a trial, if a full
-      disk cannot store the desired state.
+    - `Tell` before a reboot: the desired state is sent again afterwards. Also during a trial, if a
+      full disk cannot store the desired state.
 
     `Secure` is not among them: a reboot must end on the known-good.
     """
@@ -164,7 +164,7 @@ def _is_left_out(decision: Decision, error: TrialbootError) -> bool:
 
 
 def _perform_next(decision: Decision, effects: Effects) -> int:
-    """Perform the next action, or all pin actions up to the next other one; return how many.
+    """Perform the next action, or all consecutive pin actions; return how many were performed.
 
     `Secure` and the reboot after it count as one: if the reboot fails, both are performed again.
     """

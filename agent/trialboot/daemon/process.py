@@ -39,9 +39,9 @@ from trialboot.writers import store
 RENDER: Final = "trialboot-render.service"
 WATCHDOG: Final = 60.0
 RENDER_AGAIN: Final = 1200.0
-"""Seconds after which the metrics page is written anew, whatever happens: an old one alerts."""
+"""Seconds after which the metrics page is rewritten even without a change: a stale one alerts."""
 AGAIN: Final = 60.0
-"""Seconds after which the daemon does again what an error of the host has kept it from."""
+"""Seconds after which the daemon retries a task that failed with a host error."""
 
 
 class Daemon:
@@ -52,9 +52,9 @@ class Daemon:
         self._bus = bus
         self._stopping = False
         self._requested: list[Event] = []
-        """What the operator has asked for, and the trial does not know yet."""
+        """The operator's requests that have not been passed to the trial yet."""
         self._failed: dict[str, Callable[[], object]] = {}
-        """What an error of the host has kept it from, by name."""
+        """The tasks that failed with a host error, by name."""
         self._loop = loop = Loop(host)
         self._publisher = publisher = StatePublisher(host, loop, self._view)
         self._settings = settings = CurrentConfig(host, publisher)
@@ -88,8 +88,8 @@ class Daemon:
             self._act_on_timers()
             self._act_on_jobs()
             self._do("fleet", self._fleet.learn)
-            # After all else: what arrives during a blocking call is queued in libdbus, and does
-            # not end the sleep.
+            # This comes last, because a message that arrives during a blocking call is queued in
+            # libdbus, and does not end the sleep.
             self._bus.pump()
             if self._jobs.ended:
                 self._loop.wait(0.0)
@@ -99,13 +99,13 @@ class Daemon:
         self._loop.close()
 
     def _watch(self) -> None:
-        """Subscribe to all that wakes the daemon."""
+        """Subscribe to everything that wakes the daemon."""
         self._bus.own_name()
         self._jobs.watch()
         self._bus.watch_startup(self._verifications.end_first_delay)
         self._bus.watch_shutdown(self._note_order, self._forget_order)
-        # A request is only a timer: it can arrive while the pin worker runs, in the middle of a
-        # decision.
+        # A request only sets a timer, because it can arrive in the middle of a decision, while the
+        # pin worker runs.
         self._manager = Manager(
             self._bus.connection, self._publisher.status, self._request, self._why_not
         )
@@ -121,7 +121,7 @@ class Daemon:
         self._loop.set_timer("watchdog", WATCHDOG)
 
     def _note_order(self) -> None:
-        """Store when a shutdown was ordered: from then on pods do not find this node."""
+        """Store when a shutdown was ordered: from then on no pod is scheduled to this node."""
         with suppress(StoreError):
             store.save(self._host, store.ORDERED, self._host.uptime())
 
@@ -159,9 +159,10 @@ class Daemon:
             self._do(name, actions[name])
 
     def _do(self, name: str, action: Callable[[], object]) -> None:
-        """Do what is due. If the host fails, that is a trouble, and the same is done again later.
+        """Run a task. If it fails with a host error, publish a trouble and retry it later.
 
-        Such an error must not end the daemon: it would do so at each start, and judge no trial.
+        Such an error must not end the daemon: it would recur at each start, and no trial would be
+        judged.
         """
         source = f"trialbootd, {name}"
         try:
@@ -215,7 +216,7 @@ class Daemon:
             self._verifications.begin_first()
             return
         self._publisher.clear_trouble("snapshot")
-        with suppress(HostError):  # without an uptime nothing is known to be new
+        with suppress(HostError):  # without the uptime, the age of a loss is unknown
             self._publisher.set_trouble("records", "; ".join(losses(self._host)))
         self._runner.outlook = outlook
         if not for_notice:
@@ -238,14 +239,14 @@ class Daemon:
             self._publisher.write_notice()
 
     def _use_rehearsal(self, result: str) -> None:
-        """Look at the next boot once more, with what its rehearsal has shown."""
+        """Take another snapshot, which includes the result of the rehearsal."""
         self._rehearsals.end(result)
         self._snapshots.request()
 
     # --- the operator
 
     def _request(self, request: Request) -> None:
-        """Queue a request from the bus. Raises `HostError` if it cannot be followed now."""
+        """Queue a request from the bus. Raises `HostError` if it cannot be carried out now."""
         event = event_of(request, self._host.moment(), self._runner.boot)
         if event is None:
             self._loop.set_timer(request[0], 0)
@@ -265,7 +266,7 @@ class Daemon:
         return self._runner.why_not(event) if event else ""
 
     def _follow_requests(self) -> None:
-        """Pass on the operator's events; what has to wait is passed on later."""
+        """Pass the operator's events on to the trial; retry later those that have to wait."""
         while self._requested and self._runner.advance(self._requested[0]):
             self._requested.pop(0)
         if self._requested:
@@ -278,7 +279,7 @@ class Daemon:
 
     def _reload(self) -> None:
         self._read_settings()
-        self._loop.set_timer("node", 0)  # its kubeconfig may be another one now
+        self._loop.set_timer("node", 0)  # the kubeconfig may have changed
         self._snapshots.tell_stale()
         self._verifications.request()
         self._snapshots.request()
@@ -328,7 +329,7 @@ class Daemon:
 
 
 def main() -> int:
-    """Run the daemon; return 0, or the exit code of the error that has ended it."""
+    """Run the daemon; return 0, or the exit code of the error that ended it."""
     journal.open_journal()
     host = Host()
     try:

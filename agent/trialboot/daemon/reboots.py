@@ -1,4 +1,4 @@
-"""Reboots into the known-good, once nobody's work would be cut off."""
+"""Reboots into the known-good, once that would interrupt no other work."""
 
 from collections.abc import Callable
 
@@ -22,22 +22,22 @@ class Reboots:
         stopping: Callable[[], bool],
         prepare: Callable[[], None],
     ) -> None:
-        """`prepare` does what has to be done just before, and may take some seconds."""
+        """`prepare` is called just before the reboot, and may take some seconds."""
         self._host, self._loop, self._publisher, self._jobs = tools
         self._snapshots = snapshots
         self._mode = mode
         self._stopping = stopping
         self._prepare = prepare
         self._wanted_since = 0.0
-        """Since when a reboot is wanted, on the clock of `Host.monotonic`; 0 if none is."""
+        """When the reboot was first wanted, by `Host.monotonic`; 0 if none is wanted."""
         self.requested = False
         """logind has accepted a reboot."""
 
     def request(self, why: str) -> None:
         """Reboot through logind. Always raises `HostError`, except in observe mode.
 
-        A shutdown can be called off, or fail after a delay. So the reboot stays in the decision
-        until it has happened. If the system shuts down already, nothing is requested.
+        A shutdown can be cancelled, or fail after a delay. So the reboot stays in the decision
+        until it has happened. If the system is already shutting down, nothing is requested.
         """
         if self._is_called_off(why):
             return
@@ -47,18 +47,19 @@ class Reboots:
             self._prepare()
             if self._is_called_off(why):
                 return
-            # Past the locks, nothing else stops a reboot: a package run may have begun meanwhile.
+            # Check again: a package run may have begun meanwhile, and with `past_locks` nothing
+            # else would stop the reboot.
             power.reboot(self._host, past_locks=self._wait_for_others())
             self.requested = True
             self._publisher.count("reboots")
         raise HostError("the machine is about to go down for a reboot into the known-good")
 
     def _wait_for_others(self) -> bool:
-        """Return whether the reboot has waited long enough. Raises `RebootDelayedError` if not."""
+        """Raise `RebootDelayedError` while it must wait; return whether `PATIENCE` is over."""
         now = self._host.monotonic()
         self._wanted_since = self._wanted_since or now
         waited = now - self._wanted_since
-        # Where the daemon has just started, a package run may be at work that it has not heard of.
+        # Just after the daemon's start, a package run may be active whose notes are still unread.
         self._snapshots.read_notes()
         locks = power.shutdown_locks(self._host)
         if why := why_wait(locks, self._snapshots.runs.manager, waited):

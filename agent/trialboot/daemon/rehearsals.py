@@ -8,9 +8,9 @@ from trialboot.daemon.jobs import Tools
 
 REHEARSE: Final = "trialboot-rehearse.service"
 _PAUSE: Final = 60.0
-"""Seconds after the snapshot that has seen a change: more package runs may follow."""
+"""Seconds to wait after the snapshot that saw a change, because more package runs may follow."""
 _TRY_AGAIN: Final = 3600.0
-"""Seconds after which one that failed, or had to wait, is started again."""
+"""Seconds after which a rehearsal that failed, or had to wait, is started again."""
 
 
 class Rehearsals:
@@ -21,10 +21,10 @@ class Rehearsals:
         self._host, self._loop, self._publisher, self._jobs = tools
         self._may_begin = may_begin
         self._not_before = 0.0
-        """On the clock of `Host.monotonic`."""
+        """The earliest time of the next rehearsal, by `Host.monotonic`."""
 
     def learn(self, outlook: Outlook) -> None:
-        """Set the timer if the kernel of the next boot has not been asked yet."""
+        """Set the timer if the kernel of the next boot has not been rehearsed yet."""
         if not outlook.unrehearsed:
             self._loop.cancel("rehearse")
             self._publisher.clear_trouble("rehearse", REHEARSE)
@@ -41,7 +41,7 @@ class Rehearsals:
         self._jobs.start(REHEARSE)
 
     def end(self, result: str) -> None:
-        """Report a rehearsal that has failed. The next snapshot reads what one has shown."""
+        """Report a failed rehearsal. The next snapshot reads the result of a finished one."""
         if result == "done":
             self._not_before = 0.0
             self._publisher.clear_trouble("rehearse")

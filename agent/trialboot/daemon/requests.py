@@ -31,7 +31,7 @@ _EVENTS: Final[Mapping[str, Callable[[Timestamp, BootId, Request], Event]]] = {
 
 
 def _failure(text: str) -> Failure:
-    """Return the failure that a word stands for. Raises `HostError`."""
+    """Parse the name of a drill's failure. Raises `HostError`."""
     try:
         return Failure(text)
     except ValueError as error:
@@ -39,7 +39,7 @@ def _failure(text: str) -> Failure:
 
 
 def _moment(text: str) -> Timestamp:
-    """Return a time as the trial's record has it; empty for none. Raises `HostError`."""
+    """Parse a time into a `Timestamp`; an empty text stays empty. Raises `HostError`."""
     if not text:
         return NEVER
     try:
@@ -50,7 +50,7 @@ def _moment(text: str) -> Timestamp:
 
 
 def event_of(request: Request, at: Timestamp, boot: BootId) -> Event | None:
-    """Return the event that a request stands for; None if it is none of the trial's.
+    """Return the event for a request; None if the request does not concern the trial.
 
     Raises `HostError` if an argument cannot be understood.
     """

@@ -16,11 +16,11 @@ class CurrentConfig:
     """The configuration in force."""
 
     def __init__(self, host: Host, publisher: StatePublisher) -> None:
-        """Read the configuration. Raises `ConfigError` for a mistake where nothing is pinned yet.
+        """Read the configuration. Raises `ConfigError` for a mistake if nothing is pinned yet.
 
-        A mistake keeps no daemon from observing, from giving the host its loader back, nor from
-        judging a trial: with what is right in the files a bad one still goes back. And a file that
-        the disk does not give is no mistake, which somebody will repair.
+        A mistake must not keep the daemon from observing, giving the loader back or judging a
+        trial: with the valid part of the files, a bad candidate is still rolled back. A file that
+        cannot be read does not count as a mistake, because nobody would come to correct it.
         """
         self._host = host
         self._publisher = publisher
@@ -36,10 +36,10 @@ class CurrentConfig:
             self.config = replace(read_right_part(host), mode=in_force)
 
     def read(self, trial: Trial) -> bool:
-        """Read the configuration anew. With a mistake in it the one before stays in force.
+        """Read the configuration again. If it has a mistake, the previous one stays in force.
 
-        But no mistake keeps anybody from disarming this host. Return False if the disk does not
-        give it now.
+        Observe mode takes effect despite a mistake, so that the host can always be disarmed.
+        Return False if a file cannot be read now.
         """
         mode, is_given = read_mode(self._host), True
         try:
@@ -57,7 +57,7 @@ class CurrentConfig:
         return is_given
 
     def mode(self, trial: Trial, outlook: Outlook | None) -> Mode:
-        """Return the operator's mode, but observe if the boot loader is one that is only read.
+        """Return the configured mode, but observe if trialboot can only read this boot loader.
 
         A file that has lost its mode does not disarm a host.
         """

@@ -1,7 +1,7 @@
-"""Starts snapshots: after package runs and changed boot files, once nothing changes any more.
+"""Starts snapshots after package runs and changes of boot files, once the changes have stopped.
 
 In the middle of a package run, boot files are neither the old nor the new ones. So a snapshot that
-was taken meanwhile is no basis for decisions.
+was taken meanwhile is not used for decisions.
 """
 
 import os
@@ -39,7 +39,7 @@ WATCHED: Final = {
     "/var/lib/dpkg": _RENAMED,
     "/var/lib/rpm": IN_CLOSE_WRITE,
     "/usr/lib/sysimage/rpm": IN_CLOSE_WRITE,
-    # All that boot loaders read.
+    # Everything that boot loaders read.
     "/boot": _WRITTEN,
     "/boot/grub": _WRITTEN,
     "/boot/grub2": _WRITTEN,
@@ -51,17 +51,17 @@ WATCHED: Final = {
         for partition in ("/boot", "/boot/efi", "/efi")
         for folder in ("loader", "loader/entries", "EFI/Linux")
     },
-    # Where grub-install writes last: what starts next has changed.
+    # Where grub-install writes last: the GRUB that starts next has changed.
     "/boot/grub/i386-pc": _WRITTEN,
     "/boot/grub2/i386-pc": _WRITTEN,
     **{f"/boot/grub/{each.grub}": _WRITTEN for each in ARCHITECTURES.values()},
-    # Where a whole menu of GRUB may lie, which then counts instead of the one in /boot.
+    # A complete GRUB menu may be stored here, and is then used instead of the one in /boot.
     **{f"/boot/efi/EFI/{vendor}": _WRITTEN for vendor in _VENDORS},
     "/sys/firmware/efi/efivars": _WRITTEN,
 }
-"""Folders whose changes request a snapshot, and which changes (inotify(7))."""
+"""Folders whose changes request a snapshot, each with its inotify(7) mask."""
 LONGEST_RUN: Final = 330.0
-"""Seconds that a snapshot can take, a little more than the unit allows. Its end may be missed."""
+"""Seconds to wait for a snapshot whose end may be missed: a little more than the unit's limit."""
 TRY_AGAIN: Final = 300.0
 """Seconds after which a failed read or start is repeated."""
 
@@ -78,13 +78,13 @@ class Snapshots:
         self._another = False
         """One more snapshot was requested while one was being taken."""
         self._for_notice = False
-        """The snapshot that is being taken decides nothing."""
+        """The running snapshot is only for a notice, and leads to no decision."""
         self._changed = False
         """Something has changed since the last snapshot began."""
         self.disturbed = False
         """A package run was active while the last snapshot was taken."""
         self.stale = False
-        """A change or a request has come since the last snapshot that led to decisions."""
+        """A change or a request has arrived since the last snapshot that led to decisions."""
 
     @property
     def is_changing(self) -> bool:
@@ -138,7 +138,7 @@ class Snapshots:
         self.stale = self._changed
 
     def tell_stale(self) -> None:
-        """Publish that the next boot may become another one: a snapshot will show it."""
+        """Publish that the next boot may have changed; a snapshot will show how."""
         self.stale = True
         self._publisher.write()
 
@@ -152,11 +152,11 @@ class Snapshots:
         except HostError as error:
             why = f"{error}; package runs are only seen at the next start"
             self._publisher.set_trouble("spool", why)
-        # Without an error for an automounted partition that cannot be mounted.
+        # Skip, without an error, an automounted partition that cannot be mounted.
         folders = {
             self._host.path(path): mask
             for path, mask in WATCHED.items()
-            if os.path.isdir(self._host.path(path))  # noqa: PTH112  Path.is_dir raises one
+            if os.path.isdir(self._host.path(path))  # noqa: PTH112  Path.is_dir would raise
         }
         try:
             if folders:
@@ -179,7 +179,7 @@ class Snapshots:
                 self._loop.discard(self._inotify)
 
     def _request_after_burst(self) -> None:
-        """Request a snapshot for when the files have stopped changing."""
+        """Request a snapshot once the files have stopped changing."""
         if self._ignoring_files or self.runs.manager:
             return  # a package run requests a snapshot at its end
         was_stale = self.stale
@@ -191,7 +191,7 @@ class Snapshots:
     # --- package runs
 
     def read_notes(self) -> None:
-        """Read the notes of the hooks, and whether a run without an end note is over.
+        """Read the hooks' notes, and check whether a run without an end note is over.
 
         Snapshots are put off until the package run has ended.
         """
@@ -215,7 +215,8 @@ class Snapshots:
         else:
             self._loop.set_timer("snapshot", QUIET_AFTER_PACKAGES)
         if ends and self.runs.touches_boot:
-            # The person at the terminal gets the notice at once; decisions wait for quiet.
+            # The user at the terminal gets the notice at once; decisions wait for the quiet
+            # period.
             self._loop.set_timer("notice", 0)
         self._publisher.write()
 

@@ -17,7 +17,7 @@ from trialboot.report import statefile
 from trialboot.writers import store
 
 RENDER_AFTER: Final = 10.0
-"""Seconds between a change of the state and a new metrics page: one page for a burst."""
+"""Seconds from a change of the state to a new metrics page, so that a burst yields one page."""
 
 
 class StatePublisher:
@@ -40,9 +40,9 @@ class StatePublisher:
         return tuple(f"{source}: {text}" for source, text in self._trouble.items())
 
     def set_trouble(self, source: str, text: str) -> None:
-        """Publish a trouble until it is cleared, as by an empty text.
+        """Publish a trouble until it is cleared; an empty text clears it.
 
-        Log it, unless its source had the same before.
+        It is logged unless it repeats the current trouble of its source.
         """
         if not text:
             self.clear_trouble(source)
@@ -74,7 +74,7 @@ class StatePublisher:
         return why
 
     def was_refused(self, worker: str) -> bool:
-        """Return whether the API server has refused a worker by its rules, and not failed."""
+        """Return whether a worker failed because the API server refused it by policy."""
         stored = store.load(self._host, store.trouble_of(worker), store.Trouble)
         return isinstance(stored, store.Trouble) and stored.kind == RefusedError.__name__
 

@@ -1,4 +1,4 @@
-"""The trial in the daemon: passes events to the machine, and performs its decisions on this host.
+"""The trial in the daemon: passes events to the state machine, and performs its decisions.
 
 An action that fails is performed again later.
 """
@@ -53,15 +53,15 @@ from trialboot.writers import power, store
 TRY_AGAIN: Final = 300.0
 """Seconds after which the rest of a decision is performed again."""
 UNKNOWN_AT_MOST: Final = 86400.0
-"""Seconds for which a host is kept on the known-good while its own next boot is not known."""
+"""Seconds for which a host stays pinned while its wanted boot set is unknown."""
 DELAYED: Final = 60.0
-"""Seconds after which a reboot that waits for somebody's work is tried again."""
+"""Seconds after which a reboot that waits for other work is tried again."""
 GIVE_BACK_AGAIN: Final = 3600.0
-"""Seconds after which a boot loader is given back again, if that failed; snapshots try it too."""
+"""Seconds after which giving the boot loader back is retried; each snapshot retries it, too."""
 _PIN: Final = "trialboot-pin.service"
 _PIN_LIMIT: Final = 900.0
 _ERRORS: Final = {kind.__name__: kind for kind in (VaultError, NotGivenBackError)}
-"""What the names of the pin worker's errors stand for; others are a `HostError`."""
+"""The pin worker's error classes, by name; other names become a `HostError`."""
 _NOT_GIVEN_BACK: Final = (
     "it could not be given back to this host, and boots the known-good; tried again each hour, "
     "and when its files change"
@@ -98,7 +98,7 @@ class TrialRunner:
         """The last snapshot found the known-good damaged, and another one was requested."""
         self._reboots = Reboots(tools, snapshots, lambda: self.mode, stopping, self._before_reboot)
         self._armed_late = False
-        """The rest of an older decision has armed a trial; a snapshot may have begun before."""
+        """Finishing an older decision has armed a trial, perhaps after a snapshot began."""
         self.tell, self.reboot = self.node.tell, self._reboots.request
 
     @property
@@ -119,12 +119,12 @@ class TrialRunner:
         return trial.boot == self.boot and trial.running is not None
 
     def end_delivery(self, result: str) -> None:
-        """Go on after the node worker, which may know now how long this node was away."""
+        """Handle the end of the node worker, which may have stored the time out of service."""
         self.node.end(result)
         self._historian.record(self.decision.trial, self.outlook)
 
     def why_not(self, event: Event) -> str:
-        """Return why an operator's request cannot be followed now; empty if it can."""
+        """Return why an operator's request cannot be carried out now; empty if it can."""
         if isinstance(event, events.DrillWanted) and self._snapshots.runs.manager:
             return f"a package run is under way ({self._snapshots.runs.manager})"
         return requests.why_not(self.decision.trial, event, self._policy)
@@ -134,10 +134,10 @@ class TrialRunner:
     def learn_boot(self, outlook: Outlook) -> bool:
         """Pass on what runs. Return False, and request a snapshot, if this one may be too old.
 
-        A snapshot that began before a late one-shot was set does not know of it. The candidate
-        would count as one that was booted and never came up.
+        A snapshot that began before a late one-shot was set does not show it, and the candidate
+        would count as booted and never come up.
         """
-        if only_reports(self.decision.trial):  # the disk may give the record of a trial by now
+        if only_reports(self.decision.trial):  # the trial's record may be readable by now
             self.decision = store.load_decision(self._host)
         self.finish()
         if self._armed_late:
@@ -154,25 +154,26 @@ class TrialRunner:
         return True
 
     def learn_next(self, outlook: Outlook) -> None:
-        """Pass on what would boot next, and whether the known-good is whole."""
+        """Pass on what would boot next, and whether the known-good is intact."""
         is_as_wanted = outlook.controlled or self._settings.config.mode is Mode.OBSERVE
         why = "armed by the configuration, but its menu is read and not controlled yet: observed"
         self._publisher.set_trouble("loader", "" if is_as_wanted else why)
         if self.decision.trial.boot != self.boot:
-            # What this boot says about the candidate could not be stored, and has to be first.
+            # This boot's outcome for the candidate has to be stored first, and that has failed.
             return
         if outlook.damage:
             why = f"it is not whole: {'; '.join(outlook.damage)}"
             self._publisher.set_trouble("known-good", why)
             damaged = events.Damaged(at=outlook.taken_at, why=outlook.damage)
             if self.advance(damaged) and not self._was_damaged:
-                self._snapshots.request()  # it shows that the known-good is whole again
+                self._snapshots.request()  # to show that the known-good is repaired
             self._was_damaged = not self._was_damaged
         else:
             self._was_damaged = False
             self._publisher.clear_trouble("known-good", "repair")
             if outlook.crowded:
-                # Not beside a damage: the boot set that makes room may be the last whole one.
+                # Not while it is damaged: the boot set deleted for room may be the last intact
+                # one.
                 self.advance(outlook.crowded)
         self._learn_cure(outlook)
         seen = events.Seen(at=outlook.taken_at, wanted=outlook.wanted, once=outlook.once)
@@ -181,7 +182,7 @@ class TrialRunner:
         self._watch_hold(outlook.taken_at)
 
     def _learn_cure(self, outlook: Outlook) -> None:
-        """Pass on that the CNI's present programs load on the kernel of a boot set that failed."""
+        """Pass on that the CNI's current programs load on the kernel of a failed boot set."""
         wanted, programs = outlook.wanted, outlook.taken_with
         if not programs or isinstance(wanted, Unknown):
             return
@@ -192,12 +193,12 @@ class TrialRunner:
             )
 
     def _watch_unknown(self, outlook: Outlook) -> None:
-        """Pass on that it was not known for a day what the host itself would boot."""
+        """Pass on that the wanted boot set has been unknown for a day."""
         if not isinstance(outlook.wanted, Unknown):
             self._unknown.end()
             self._loop.cancel("unknown")
             if self.mode is Mode.ARMED:
-                self._forget_failed_return()  # what is wanted can be tried again
+                self._forget_failed_return()  # the wanted boot set can be tried again
             return
         left = UNKNOWN_AT_MOST - self._unknown.seconds()
         if left > 0:
@@ -206,7 +207,7 @@ class TrialRunner:
             self.advance(events.UnknownForLong(at=outlook.taken_at, once=outlook.once))
 
     def _watch_hold(self, at: Timestamp) -> None:
-        """Start a snapshot once the hold has ended, or the clock is right."""
+        """Schedule a snapshot for when the hold ends, or the clock may be correct."""
         hold = self.decision.trial.hold
         why = ""
         if hold and is_past(hold, at):
@@ -226,8 +227,8 @@ class TrialRunner:
     def advance(self, event: Event) -> bool:
         """Finish the last decision, then decide and perform what an event changes.
 
-        Return False if the last decision cannot be finished, or the disk takes no new one: then
-        the event is dropped.
+        Return False, and drop the event, if the last decision cannot be finished or the new one
+        cannot be stored.
         """
         self.finish()
         return self._advance(event)
@@ -261,10 +262,10 @@ class TrialRunner:
         self._publish_move(before)
 
     def _perform(self, event: Event | None) -> bool:
-        """Perform what an event changes, or without one the rest of the last decision.
+        """Perform what an event changes or, without an event, the rest of the last decision.
 
-        Return False if not all of it could be performed. Then it is tried again later, except for
-        a boot set that cannot be kept: the trial goes back to what is pinned.
+        Return False if not all of it could be performed. It is then retried later, unless a boot
+        set cannot be kept: in that case the trial goes back to what is pinned.
         """
         try:
             if event is None:
@@ -288,13 +289,13 @@ class TrialRunner:
         return True
 
     def _keep_failed(self, error: VaultError) -> events.KeepFailed:
-        """Return the event, with the room that has to come before a new attempt."""
+        """Return the event, with the free space that a new attempt needs."""
         event = events.KeepFailed(at=self._host.moment(), boot=self.boot, why=str(error))
         if not isinstance(error, VaultRoomError) or not error.place:
             return event
         from trialboot.writers.vault import room  # noqa: PLC0415  it loads all boot loaders
 
-        # The worker has deleted what it had copied before room lacked.
+        # The worker has deleted what it copied before it ran out of space.
         enough = room.free_at(self._host, error.place) + error.lacks
         return replace(event, place=error.place, enough=enough)
 
@@ -332,7 +333,7 @@ class TrialRunner:
         self.decision = decision
 
     def save_for_this_boot(self, decision: Decision) -> None:
-        """Store a decision for this boot alone."""
+        """Store a decision for this boot only."""
         why = "the disk accepts no record: this trial is kept in memory"
         self._publisher.set_trouble("record", why)
         store.save_decision_for_this_boot(self._host, decision)
@@ -343,7 +344,7 @@ class TrialRunner:
         kinds = {type(action) for action in actions}
         if self.mode is Mode.OBSERVE and not kinds <= {ForgetOnce, Unpin}:
             journal.log("not pinning, because the operator chose to observe meanwhile")
-            return  # after the next snapshot, what is pinned by the record is given back
+            return  # after the next snapshot, a loader that is recorded as pinned is given back
         with self._snapshots.ignoring_files():
             error = _run_pin_worker(self._host, self._jobs)
         if error is None:
@@ -351,9 +352,9 @@ class TrialRunner:
             if BootOnce in kinds:
                 power.go_through_boot_loader(self._host)
             return
-        # The loader may be given back by a later decision, whatever has failed. But not in observe
-        # mode while a one-shot waits: the record names no candidate any more, and a later decision
-        # might take its one-shot for somebody else's.
+        # After any failure, a later decision may give the loader back. But not in observe mode
+        # while a one-shot is pending: the record no longer names a candidate, so a later decision
+        # might mistake its one-shot for a foreign one.
         has_once = self.outlook is None or self.outlook.once_pending
         if Unpin in kinds and (self.mode is Mode.ARMED or not has_once):
             error = NotGivenBackError(str(error))
@@ -373,8 +374,8 @@ class TrialRunner:
 
 
 def _run_pin_worker(host: Host, jobs: Jobs) -> TrialbootError | None:
-    """Run the pin worker to its end, and return the error with which it has ended."""
-    # If it cannot even start, an old reason must not be taken for the new one.
+    """Run the pin worker to its end; return its error, or None."""
+    # If the worker cannot even start, an old reason must not be mistaken for the new one.
     store.forget_trouble(host, "pin")
     result = jobs.run(_PIN, _PIN_LIMIT)
     if result == "done":

@@ -1,8 +1,8 @@
 """Starts verifications of this boot's network: regularly, and after what may have broken it.
 
-Package runs and restarts of network services may: when networkd starts it deletes the rules and
-routes of others (kubernetes/kops#17433, k0sproject/k0s#5623). Only one verification runs at a
-time; one that is requested meanwhile follows it.
+Package runs and restarts of network services can break it: when networkd starts, it deletes
+foreign rules and routes (kubernetes/kops#17433, k0sproject/k0s#5623). Only one verification runs
+at a time; one that is requested meanwhile follows it.
 """
 
 from collections.abc import Callable, Collection
@@ -24,13 +24,13 @@ NETWORK_UNITS: Final = frozenset(
 QUIET_AFTER_NETWORK: Final = 10.0
 """Seconds without another job of such a service before the network is verified."""
 SHORTEST_PAUSE: Final = 60.0
-"""Seconds between a verification and the next one for a service: it may crash for hours."""
+"""Seconds between verifications that a service triggers: it may crash-loop for hours."""
 CHECK_AGAIN: Final = 30.0
 """Seconds between two checks whether a verification that must wait can begin."""
 LONGEST_RUN: Final = 1830.0
-"""Seconds that one can take, a little more than the unit allows. Its end may be missed."""
+"""Seconds to wait for a worker whose end may be missed: a little more than the unit's limit."""
 TRY_AGAIN: Final = 300.0
-"""Seconds between two attempts if systemd refuses to start it."""
+"""Seconds between two attempts if systemd refuses to start the worker."""
 
 
 class Verifications:
@@ -47,9 +47,9 @@ class Verifications:
     ) -> None:
         """Store the callbacks.
 
-        `start` starts the worker and returns whether systemd took it; `must_wait` returns whether
-        a verification has to wait now; `first_delay` returns for how many seconds the first one
-        waits for the system to finish its start.
+        `start` starts the worker and returns whether systemd accepted the job; `must_wait` returns
+        whether a verification has to wait now; `first_delay` returns for how many seconds the
+        first one waits for system startup to finish.
         """
         self._host = host
         self._loop = loop
@@ -65,8 +65,8 @@ class Verifications:
     def begin_first(self) -> None:
         """Begin the first verification of this daemon, or set its timer; afterwards do nothing.
 
-        It waits until the system has started, because systemd would count its job as a part of
-        that start.
+        It waits until the system has started, because systemd would count its job as part of the
+        startup.
         """
         if self._any_begun or self._is_first_delayed():
             return
@@ -89,7 +89,7 @@ class Verifications:
         self._loop.set_timer("verify", 0)
 
     def request_another(self) -> None:
-        """Repeat the verification, if one has begun: it may not have known that a trial is on."""
+        """Repeat the verification if one has begun: it may not have known about the trial."""
         if self._any_begun:
             self.request()
 
@@ -111,7 +111,7 @@ class Verifications:
         return self._host.monotonic() < self._running_until
 
     def end(self, pause: float) -> None:
-        """Record that it has ended. The next begins after `pause` seconds, or now if requested."""
+        """Record the end of a run. The next begins after `pause` seconds, or now if requested."""
         another, self._another = self._another, False
         self._running_until, self._last_end = 0.0, self._host.monotonic()
         self._loop.set_timer("verify", 0 if another else pause)
@@ -120,7 +120,7 @@ class Verifications:
         """Request a verification if jobs of network services have ended, after the last of them.
 
         `units` are the services that the operator has added to `NETWORK_UNITS`. Return the name of
-        a service if this is the first job of a burst, else an empty string.
+        a service if this is the first job of a burst, otherwise an empty string.
         """
         services = sorted(unit for unit in ended if unit in NETWORK_UNITS or unit in units)
         if not services:

@@ -1,4 +1,4 @@
-"""Says how a host stands, and what the person in front of it can do now, in one line each."""
+"""Describes a host's condition, and what the operator can do now, in one line each."""
 
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
@@ -15,12 +15,12 @@ from trialboot.report.following import (
 NOTHING: Final = "nothing"
 SEE_STATUS: Final = "«trialboot status» says what went wrong"
 FINE, LOOK, BAD, NOT_KNOWN = range(4)
-"""Exit codes of `status --exit-code`, as monitoring plugins have them."""
+"""Exit codes of `status --exit-code`, as used by monitoring plugins."""
 _BAD_PHASES: Final = frozenset({Phase.CONDEMNED, Phase.STRANDED})
 
 
 def advice(state: Mapping[str, Any]) -> str:
-    """Return what to do; it begins with `NOTHING` if this host goes on by itself."""
+    """Return what to do; it begins with `NOTHING` if this host needs no help."""
     for row in state.get("half_installed", ()):  # not in older states
         return f"«{row['command']}», and no reboot before that"
     if state["report_only"]:
@@ -82,7 +82,7 @@ def _condemned(state: Mapping[str, Any]) -> str:
 
 
 def _tasks_at_rest(state: Mapping[str, Any]) -> Iterator[str]:
-    """Yield what needs somebody although no trial runs, the worst first."""
+    """Yield what needs the operator's attention outside a trial, the worst first."""
     following = state["next"] or {}
     if following.get("damage"):
         yield "install the known-good's packages again, unless trialboot repairs it soon"
@@ -124,11 +124,11 @@ _BY_PHASE: Final[Mapping[Phase, Callable[[Mapping[str, Any]], str]]] = {
 }
 
 
-# --- how it stands ------------------------------------------------------------------------------
+# --- the host's condition -----------------------------------------------------------------------
 
 
 def level_of(state: Mapping[str, Any]) -> int:
-    """Return `BAD` for a node without its network or its way back, `LOOK` for other work."""
+    """Return `BAD` if the network or the rollback is broken, `LOOK` for lesser problems."""
     outlook = state["next"] or {}
     if state["phase"] in _BAD_PHASES or has_worse_network(state) or outlook.get("damage"):
         return BAD
@@ -139,7 +139,7 @@ def level_of(state: Mapping[str, Any]) -> int:
 
 
 def headline(state: Mapping[str, Any]) -> str:
-    """Return the phase and its meaning, after a worse network where no trial runs."""
+    """Return the phase and its meaning; outside a trial, a worse network is mentioned first."""
     phase = f"{read_as(state['phase'])}: {state['meaning']}"
     is_at_rest = state["phase"] in {Phase.STEADY, Phase.ARMED, Phase.RECOVERED}
     is_worse = is_at_rest and has_worse_network(state)
@@ -147,7 +147,7 @@ def headline(state: Mapping[str, Any]) -> str:
 
 
 def short_line(state: Mapping[str, Any]) -> str:
-    """Return phase, what runs, its verdict, and what else there is to know, in one line."""
+    """Return the phase, the running release, its verdict and other notable facts in one line."""
     running, verdict = state["running"], state["verdict"]
     release = running["release"] if running else "what runs is not known"
     judged = verdict["outcome"] if verdict else "no verdict yet"

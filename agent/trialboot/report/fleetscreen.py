@@ -1,4 +1,4 @@
-"""Turns what the fleet says of a candidate into lines of text for people."""
+"""Formats the fleet's reports on a candidate as lines of text for people."""
 
 from collections.abc import Iterator, Mapping
 from types import MappingProxyType
@@ -19,15 +19,15 @@ _WORDS: Final[Mapping[str, str]] = MappingProxyType(
     }
 )
 _MANY: Final = regex(r"(\w+) x(\d+) [0-9a-f]+")
-"""What `core.fleet.identity` makes of more parts than an entry has room for."""
+"""Matches the summary that `core.fleet.identity` writes if an entry has too many parts."""
 _WITH_DIGEST: Final = ("kernel ", "firmware ", "initrd ", "modules ")
-"""Parts whose words after the name only make builds differ."""
+"""Parts whose text after the name only distinguishes builds."""
 
 
 def fleet_lines(state: Mapping[str, Any], age: str) -> list[str]:
-    """Return what the candidate changes, what nodes say of it, and what a reboot does now.
+    """Return what the candidate changes, what nodes report on it, and what a reboot does now.
 
-    `age` is that of the fleet's answer, in words.
+    `age` is the age of the fleet's answer, in words.
     """
     fleet = state.get("fleet")  # an older version's state file has none
     if not fleet:
@@ -44,14 +44,14 @@ def fleet_lines(state: Mapping[str, Any], age: str) -> list[str]:
     lines = [parts, *_said_lines(fleet)] if parts else []
     whose = ":" if fleet["answer"] == Answer.GO else ", by the operator's word, although"
     reboot = next_boot(state) if waits else f"A reboot tries it{whose} {fleet['why']}."
-    for entry in fleet["entries"][:MOST_LINES]:  # its reason stands in its own line
+    for entry in fleet["entries"][:MOST_LINES]:  # its reason is already on its own line
         reboot = reboot.replace(f": {entry['why']}", "") if entry["why"] else reboot
     alone = ["«trialboot go-alone REASON» tries it here all the same."] if waits else []
     return [*lines, reboot, *alone, f"Asked {age} ago; each reboot asks again."]
 
 
 def _is_about_candidate(state: Mapping[str, Any], fleet: Mapping[str, Any]) -> bool:
-    """Return whether there is an answer, and none about a candidate that was armed before."""
+    """Return whether there is an answer, and it is not about a candidate armed earlier."""
     if not fleet["answer"]:
         return False
     is_armed = state["phase"] == Phase.ARMED
@@ -59,14 +59,14 @@ def _is_about_candidate(state: Mapping[str, Any], fleet: Mapping[str, Any]) -> b
 
 
 def shown_part(part: str) -> str:
-    """Return a part of a candidate as people know it."""
+    """Return a part of a candidate in readable form."""
     if many := _MANY.fullmatch(part):
         return f"{many[2]} changes of kind {many[1]}"
     return " ".join(part.split(" ")[:2]) if part.startswith(_WITH_DIGEST) else part
 
 
 def _said_lines(fleet: Mapping[str, Any]) -> Iterator[str]:
-    """Yield a line for each node that says something, the worst first, and count the rest."""
+    """Yield a line for each node's entry, the worst first, and a count of those not listed."""
     listed = fleet["entries"][:MOST_LINES]
     if not listed and fleet["answer"] != Answer.AWAY:
         yield "  no other node has said anything of it"
@@ -85,7 +85,7 @@ def _said_lines(fleet: Mapping[str, Any]) -> Iterator[str]:
 
 
 def _remark(entry: Mapping[str, Any], fleet: Mapping[str, Any]) -> str:
-    """Return why a node says so, and what keeps that from being about this very candidate."""
+    """Return an entry's reason, and how its candidate or kind of node differs from ours."""
     kinds = {entry["like"], fleet["like"]}
     common = [part for part in fleet["changes"] if part in entry["changes"]]
     is_partial = bool(common) and len(common) < len(fleet["changes"])

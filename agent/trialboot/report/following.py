@@ -1,4 +1,4 @@
-"""Says what the next boot loads: the known-good and why, the change, or what somebody else set."""
+"""Describes what the next boot loads: the known-good and why, the change, or a foreign choice."""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -10,7 +10,7 @@ _FIRST: Final[Mapping[str, str]] = {
     "UEFI BootNext": "The next boot is that of {}: UEFI starts it once, not this loader.",
     "kexec": "The next boot may be that of a kernel that is staged for kexec.",
 }
-"""What is said of each row of the boot loader that comes before the known-good."""
+"""The sentence for each kind of override that boots before the known-good."""
 
 
 def named(choice: Mapping[str, Any] | None) -> str:
@@ -57,13 +57,13 @@ def waits_for_fleet(state: Mapping[str, Any]) -> bool:
 
 
 def only_tries_nothing(state: Mapping[str, Any]) -> bool:
-    """Return whether a reboot is safe, and would only boot the known-good without the change."""
+    """Return whether the only reason against a reboot is that it would not try the change."""
     held_back = _why_known_good(state) if state["next"] else ""
     return bool(held_back) and state["may_reboot"]["reasons"] == [held_back]
 
 
 def waits_for_one_shot(state: Mapping[str, Any]) -> bool:
-    """Return whether the change is tried as soon as somebody's one-shot has booted."""
+    """Return whether the change is tried as soon as a foreign one-shot has booted."""
     outlook, refused = state["next"], state["refused"]
     if not outlook or not refused or not outlook["once"]:
         return False
@@ -71,7 +71,7 @@ def waits_for_one_shot(state: Mapping[str, Any]) -> bool:
 
 
 def waits_for_contract(state: Mapping[str, Any]) -> str:
-    """Return what the change waits for, if that is only this node's contract; else empty."""
+    """Return what the change waits for if that is only this node's contract; otherwise empty."""
     refused = state["refused"]
     if not refused or refused["objections"] or len(refused["obstacles"]) != 1:
         return ""
@@ -80,13 +80,13 @@ def waits_for_contract(state: Mapping[str, Any]) -> str:
 
 
 def _known_good_sentence(state: Mapping[str, Any]) -> str:
-    """Return that the known-good is loaded, and why; empty if it is not, or runs anyway."""
+    """Return why the known-good boots next; empty if it does not, or that needs no mention."""
     good, running = state["known_good"], state["running"]
     why, damage = _why_known_good(state), state["next"]["damage"]
     if _is_left_on_kept(state):
         return "The next boot stays on the kept boot set: it is still the boot loader's default."
     if state["next"]["loads"] is None:
-        return ""  # the boot loader's menu is not understood, or another one counts
+        return ""  # the boot loader's menu is not understood, or another menu is in effect
     is_default = state["pinned"] and state["phase"] != Phase.ARMED
     if is_default and damage and state["next"]["loads"] == KNOWN_GOOD:
         return f"The next boot is to load the known-good {named(good)}, but {damage[0]}."

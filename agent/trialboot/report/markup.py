@@ -1,4 +1,4 @@
-"""Builds elements of HTML and SVG. All text in them is escaped when they are written."""
+"""Builds HTML and SVG elements. All text in them is escaped when they are written."""
 
 from typing import TypeAlias
 from xml.etree import ElementTree as ET
@@ -9,7 +9,7 @@ Element: TypeAlias = ET.Element
 
 
 def element(kind: str, /, *inside: Element | str, **attributes: str) -> Element:
-    """Return an element. In the name of an attribute `_` stands for `-`, but not at its end."""
+    """Return an element. In attribute names `_` becomes `-`, and a trailing `_` is dropped."""
     made = ET.Element(kind)
     for key, value in attributes.items():
         made.set(key.rstrip("_").replace("_", "-"), _safe(value))

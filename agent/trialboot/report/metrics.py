@@ -22,14 +22,14 @@ from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.core.words import Level, Outcome, Phase, Risk
 
 _State: TypeAlias = Mapping[str, Any]
-"""The state file. Right after an upgrade it is that of the last release, without newer keys."""
+"""The state file. Right after an upgrade the previous release wrote it, without newer keys."""
 _Samples: TypeAlias = Mapping[tuple[str, ...], float]
 """A number for each combination of a metric's labels."""
 
 CHECKS: Final = tuple(
     check for check in CheckName if check not in {CheckName.HEALTHY, CheckName.CONTRACT}
 )
-"""All but those that never fail, and end with the first contract."""
+"""All checks except the two that never fail and end with the first contract."""
 MOST_CONDEMNED: Final = 8
 """How many releases of failed boot sets are exported. A node remembers all of them."""
 _ANSWERS: Final = {str(CheckAnswer.PASS): 1.0, str(CheckAnswer.FAIL): 0.0}
@@ -43,12 +43,12 @@ class Metric(NamedTuple):
     says: str
     """Its help text, and its line in the manual."""
     read: Callable[[_State], _Samples | float | None]
-    """What is not known has no sample, and is never 0."""
+    """Reads the value from the state. An unknown value has no sample, and is never 0."""
     labels: tuple[str, ...] = ()
 
 
 class _Page(NamedTuple):
-    """A collector for all versions since 0.9, which accept any object with `collect`."""
+    """A collector for prometheus_client 0.9 and later, which accept any object with `collect`."""
 
     collect: Callable[[], Iterable[Any]]
 
@@ -76,7 +76,7 @@ def _family(metric: Metric, state: _State) -> Any:
 
 
 def _at(state: _State, *keys: str) -> Any:
-    """Return what is below some keys; None if one of them is missing or null."""
+    """Return the value at a path of keys; None if one of them is missing or null."""
     value: Any = state
     for key in keys:
         value = (value or {}).get(key)

@@ -1,4 +1,4 @@
-"""Says in a few lines what all at this host should know: at login, and after a package run."""
+"""Builds the short notice that is shown at login and after a package run."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any, Final
@@ -15,13 +15,13 @@ from trialboot.report.following import (
 from trialboot.report.wrapping import WIDTH, fill
 
 MOST_NOTICE: Final = 4
-"""Lines on the terminal. The scripts that print the notice end after one more."""
+"""The maximum number of lines. The scripts that print the notice stop after one more."""
 _PREFIX: Final = "trialboot: "
 UNPINNED: Final = "A pre-check failed, and nothing holds it back here"
 
 
 def condemned_lines(state: Mapping[str, Any]) -> Iterator[str]:
-    """Yield why each failed boot set has failed, unless the verdict below says the same."""
+    """Yield the reason for each failed boot set, without repeating the verdict shown below."""
     reasons = (state["verdict"] or {}).get("reasons", ())
     for failed in state["condemned"]:
         why = failed["why"].removeprefix(f"{failed['release']} ")
@@ -42,7 +42,7 @@ def unprotected_lines(state: Mapping[str, Any]) -> list[str]:
 
 
 def damage_lines(state: Mapping[str, Any]) -> list[str]:
-    """Return how the known-good is damaged, unless the sentence on the next boot says it."""
+    """Return the known-good's damage, unless the sentence about the next boot mentions it."""
     outlook = state["next"]
     if not outlook:
         return []
@@ -51,7 +51,7 @@ def damage_lines(state: Mapping[str, Any]) -> list[str]:
 
 
 def failed_before_lines(state: Mapping[str, Any]) -> list[str]:
-    """Return that the candidate has failed here before; older state files do not say."""
+    """Return a line if the candidate has failed here before; older state files lack the key."""
     why = state.get("failed_before")
     return [f"It has failed here before: {why}."] if why else []
 
@@ -59,7 +59,7 @@ def failed_before_lines(state: Mapping[str, Any]) -> list[str]:
 def notice_lines(state: Mapping[str, Any]) -> list[str]:
     """Return a few lines for the login screen and the end of a package run; often none.
 
-    They fit a terminal, because nothing wraps them there; a longer text is cut after two of them.
+    They are wrapped here, because nothing wraps them later. Each text is cut after two lines.
     """
     width = WIDTH - len(_PREFIX)
     lines = [line for text in _notices(state) for line in fill(text, width, others="  ", most=2)]

@@ -1,4 +1,4 @@
-"""Writes one trial as a page of HTML, for a ticket: no script, and nothing from outside."""
+"""Writes one trial as an HTML page for a ticket, without scripts or external resources."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
@@ -15,7 +15,7 @@ from trialboot.report.pagestyle import STYLE
 from trialboot.report.timeline import TONES, timeline
 
 _NEXT: Final = "The next boot "
-"""How the sentence on a candidate begins, which was written before its trial."""
+"""The start of a candidate's summary, which was written before its trial."""
 _RISKS: Final[Mapping[Risk, str]] = {
     Risk.DANGER: "Danger: in use on this host, and missing",
     Risk.CAUTION: "In use on this host, and changed",
@@ -24,7 +24,7 @@ _RISKS: Final[Mapping[Risk, str]] = {
 
 
 def trial_page(told: PastTrial, node: str, at: Timestamp) -> str:
-    """Return the page. `node` is the name of the host, and `at` the present time."""
+    """Return the page. `node` is the name of the host, and `at` the current time."""
     boot, reason = told.boot, reason_of(told.boot)
     policy = "default-src 'none'; style-src 'unsafe-inline'"
     head = element(
@@ -53,7 +53,7 @@ def _section(title: str, inside: Sequence[Element]) -> list[Element]:
 
 
 def _moments(told: PastTrial) -> Element:
-    """Return the moments as a list: the picture has their numbers."""
+    """Return the moments as a numbered list; the timeline shows the same numbers."""
     rows = (
         element("li", element("time", _clock(moment.at)), " ", moment.text)
         for moment in told.story
@@ -66,7 +66,7 @@ def _clock(at: Timestamp) -> str:
 
 
 def _losses(boot: PastBoot) -> list[Element]:
-    """Return what a boot lacked by its verdict: reasons by check, then the evidence."""
+    """Return a section on a boot's bad verdict: the reasons by check, then the evidence."""
     verdict = bad_verdict(boot)
     if verdict is None:
         return []
@@ -85,14 +85,14 @@ def _losses(boot: PastBoot) -> list[Element]:
 
 
 def _untried(boot: PastBoot) -> list[Element]:
-    """Return what the last verdict of a boot was found without."""
+    """Return a section on the checks that a boot's last verdict could not decide."""
     verdict = boot.verdicts[-1].verdict if boot.verdicts else None
     groups = [(about(c.name), c.reasons) for c in _undecided(verdict)]
     return _section(f"What could not be tried on {boot.release}", _lists(groups))
 
 
 def _undecided(verdict: Verdict | None) -> list[Check]:
-    """Return the checks without an answer; those of an unsure verdict are its reasons instead."""
+    """Return the undecided checks; none for an unsure verdict, which lists them as reasons."""
     if verdict is None or verdict.outcome is Outcome.UNSURE:
         return []
     return [c for c in verdict.checks if c.answer is CheckAnswer.NO_VERDICT and c.reasons]
@@ -108,7 +108,7 @@ def _list(lines: Iterable[str], **attributes: str) -> Element:
 
 
 def _changes(boot: PastBoot) -> list[Element]:
-    """Return the sentence on a candidate, then its changes by risk."""
+    """Return the summary of a candidate, then its changes by risk."""
     if not boot.summary:
         return []
     what = boot.summary.removeprefix(_NEXT)
@@ -132,7 +132,7 @@ def _changes(boot: PastBoot) -> list[Element]:
 
 
 def _comparison(told: PastTrial) -> Element:
-    """Return a table of the boot before, the one that this page is for, and the last after it."""
+    """Return a table that compares this boot with the one before and the last one after it."""
     columns = [
         *([("before", told.before)] if told.before else []),
         ("trial" if told.boot.trial else "this boot", told.boot),

@@ -1,4 +1,4 @@
-"""Holds the style of the page of a trial: light and dark, for screens and for paper."""
+"""The style sheet of a trial's page: light and dark, for screens and for paper."""
 
 from typing import Final
 

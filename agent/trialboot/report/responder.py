@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 MOST_REQUEST = 8192
 MOST_CLIENTS = 16
-"""At once: with one more, the one that has been waiting for the longest time has to go."""
+"""The maximum number of connections. One more closes the oldest."""
 PATIENCE = 5.0
 _TYPE = "text/plain; version=0.0.4; charset=utf-8"
 
@@ -41,7 +41,7 @@ def _response(status: str, body: bytes, *, head_only: bool = False) -> bytes:
 
 
 class _Client:
-    """One connection: its request so far, and then what is left of the response."""
+    """One connection: the request read so far, then the unsent part of the response."""
 
     def __init__(self, connection: socket.socket) -> None:
         self.connection = connection
@@ -50,7 +50,7 @@ class _Client:
         self._response = b""
 
     def go_on(self, page: Callable[[], bytes]) -> int:
-        """Read or write what can be now; return for which event to wait next, or 0 at the end."""
+        """Read or write without blocking; return the event to wait for next, or 0 when done."""
         try:
             if not self._response:
                 piece = self.connection.recv(4096)
@@ -100,7 +100,7 @@ def _accept(
     try:
         connection, _ = listener.accept()
     except OSError:
-        return  # it has gone away already
+        return  # the client has already gone away
     connection.setblocking(False)
     clients.append(_Client(connection))
     selector.register(connection, selectors.EVENT_READ, clients[-1])

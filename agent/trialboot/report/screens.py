@@ -28,7 +28,7 @@ from trialboot.report.notice import (
 
 MOST_LINES: Final = 10
 MOST_REASONS: Final = 5
-"""Reasons of a verdict that `status` shows: the screen of a console has 24 lines."""
+"""How many reasons of a verdict `status` shows: a console has only 24 lines."""
 _MODALIAS: Final = regex(
     r"(pci|usb):v(?:0000)?([0-9A-F]{4})[dp](?:0000)?([0-9A-F]{4})(?=sv|d)", re.ASCII
 )
@@ -69,7 +69,7 @@ def status_lines(state: Mapping[str, Any]) -> list[str]:
 
 def _known_good_line(state: Mapping[str, Any]) -> str:
     if state["known_good"]:
-        # Whether GRUB sees it is not known where its menu is not.
+        # If the menu is not understood, it is not known whether GRUB sees the known-good.
         is_seen = not state["next"] or state["next"]["loads"] is not None
         default = "kept, and the loader's default" if is_seen else "kept"
         kept = default if state["pinned"] else "not pinned"
@@ -86,7 +86,7 @@ def _known_good_line(state: Mapping[str, Any]) -> str:
 
 
 def _way_back_lines(state: Mapping[str, Any]) -> list[str]:
-    """Return where «roll-back» would lead from the known-good, at rest."""
+    """Return where «roll-back» would lead, if the known-good runs and no trial is on."""
     is_good, before = is_same(state["known_good"], state["running"]), state.get("previous")
     failed = {item["fingerprint"] for item in state["condemned"]}
     at_rest = state["phase"] in {Phase.STEADY, Phase.ARMED, Phase.RECOVERED} and state["pinned"]
@@ -112,7 +112,7 @@ def _verdict_lines(state: Mapping[str, Any]) -> list[str]:
 
 
 def _drill_lines(state: Mapping[str, Any]) -> Iterator[str]:
-    """Yield the drill that waits, and how the last one has ended; older state files have none."""
+    """Yield the pending drill and the result of the last one; older state files have neither."""
     if waits := state.get("drill"):
         yield f"drill: {waits['text']}"
     if last := state.get("drilled"):
@@ -125,7 +125,7 @@ def _next_lines(state: Mapping[str, Any]) -> list[str]:
         return ["next boot: not looked at yet"]
     protection = outlook["protection"]
     head = next_boot(state)
-    if state["known_good"]:  # the lines above have its name, and why changes are held
+    if state["known_good"]:  # the lines above show its name, and why changes are held
         head = head.replace(f" {named(state['known_good'])}", "")
     if state.get("hold") and is_held_back(state) and not first_row(state):
         head = f"{head.partition(': ')[0]}."
@@ -142,7 +142,7 @@ def _next_lines(state: Mapping[str, Any]) -> list[str]:
 
 
 def to_the_minute(at: str) -> str:
-    """Return a time of a record as people read it, in UTC and without the year."""
+    """Format a record's timestamp for people, in UTC and without the year."""
     day, _, time = at.partition("T")
     return f"{day[5:]} {time[:5]}Z" if time else day
 
@@ -155,7 +155,7 @@ def _cluster_lines(cluster: Mapping[str, Any]) -> list[str]:
         return [f"cluster: is to {verb} this node; the API server has not accepted it yet"]
     if cluster["cordoned"] is None:
         return []
-    seen_at = cluster.get("seen_at")  # not in older states, and not before the first look
+    seen_at = cluster.get("seen_at")  # not in older states, nor before the first check
     seen = f" (seen {to_the_minute(seen_at)})" if seen_at else ""
     return [f"cluster: {whose_cordon(cluster)}{seen}"]
 
@@ -194,7 +194,7 @@ def next_lines(state: Mapping[str, Any]) -> list[str]:
 
 
 def _outdated(outlook: Mapping[str, Any]) -> list[str]:
-    """Return why the outlook does not have the latest change; older state files do not say."""
+    """Return why the outlook lacks the latest change; older state files lack the key."""
     return [outlook["outdated"]] if outlook.get("outdated") else []
 
 
@@ -234,11 +234,11 @@ def _armed_lines(state: Mapping[str, Any]) -> list[str]:
 
 
 def _held_lines(state: Mapping[str, Any]) -> list[str]:
-    """Return what the boot set changes that this host wants and does not boot next."""
+    """Return a line on what the wanted boot set changes, if it is held back."""
     sentence = state["next"]["sentence"]
     action = sentence.removeprefix("The next boot ")
     if not is_held_back(state) or action == sentence:
-        return []  # what is not known follows below
+        return []  # the unknown parts are listed below
     if first_row(state):  # it is in the first line
         action = "; ".join(part for part in action.split("; ") if not part.startswith("but "))
     head = "What runs now" if _runs_already(state) else "Held back"
@@ -247,7 +247,7 @@ def _held_lines(state: Mapping[str, Any]) -> list[str]:
 
 
 def _runs_already(state: Mapping[str, Any]) -> bool:
-    """Return whether what this host wants to boot is what runs, so that its changes are here."""
+    """Return whether the wanted boot set is held back but already running, with its changes."""
     return is_same(state["next"]["wanted"], state["running"]) and is_held_back(state)
 
 
@@ -256,7 +256,7 @@ def _refused_lines(state: Mapping[str, Any]) -> list[str]:
     if waits_for_one_shot(state):
         return ["It is tried after that boot."]
     if waits_for_contract(state):
-        return []  # the sentence on the next boot has it
+        return []  # the sentence about the next boot covers it
     lines = _block("It is not tried, because this host cannot try it", refused["obstacles"])
     if not refused["objections"]:
         return lines
@@ -266,7 +266,7 @@ def _refused_lines(state: Mapping[str, Any]) -> list[str]:
 
 
 def _change_line(change: Mapping[str, str], told: str) -> str:
-    """Return a change with what makes it matter, unless the lines above have it."""
+    """Return a change with its reason, unless the lines above already give the reason."""
     why = f" ({change['why']})" if change["why"] and change["why"] not in told else ""
     area = change["area"].replace("_", " ")
     subject = _device(change["subject"]) if change["area"] == Area.DRIVERS else change["subject"]

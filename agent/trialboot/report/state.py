@@ -1,4 +1,4 @@
-"""Turns all that the daemon knows into plain JSON values, for people and their tools.
+"""Turns the daemon's state into plain JSON values, for people and their tools.
 
 The JSON has a format number. Format 1 has all keys that `trialboot(1)` lists.
 """
@@ -30,7 +30,7 @@ from trialboot.writers.store import Delivered
 
 MOST_TRANSACTIONS: Final = 10
 MOST_ENTRIES: Final = 20
-"""Entries in the state file, the worst first. A fleet may have thousands."""
+"""How many board entries the state file lists, the worst first. A fleet may have thousands."""
 _WORST_FIRST: Final = (Said.WORSE, Said.REFUSED, Said.TRYING, Said.NEXT, Said.SOUND)
 _NOT_ASKED: Final = Asked(at=NEVER, permission=Permission(answer=Answer.OFF, why=""))
 
@@ -53,7 +53,7 @@ class View:
     trial: Trial
     outlook: Outlook | None
     outdated: str = ""
-    """Why the outlook does not have the latest change; empty if it has."""
+    """Why the outlook lacks the latest change; empty if it is up to date."""
     verifying: bool = False
     """This boot is being verified: the verdict of `trial`, if it has one, is an older one."""
     boot_duration: float | None = None
@@ -63,7 +63,7 @@ class View:
     desires_cordon: bool = False
     delivered: Delivered | None = None
     node_seen_at: Timestamp = NEVER
-    """When the Node object was seen last; empty if the daemon has not looked yet."""
+    """When the Node object was last seen; empty if the daemon has not checked yet."""
     waiting: bool = False
     """The API server has not accepted the desired state yet."""
     trouble: tuple[str, ...] = ()
@@ -80,7 +80,7 @@ class View:
     is_member: bool = False
     """This node asks the fleet's board before it tries a change."""
     no_permission: str = ""
-    """Why the fleet lets an armed candidate wait; empty if a reboot tries it, or none is armed."""
+    """Why the armed candidate has no permission; empty if it has, or none is armed."""
 
 
 def state_of(view: View) -> dict[str, Any]:
@@ -148,7 +148,7 @@ def _meaning(view: View) -> str:
 
 
 def _drill(view: View) -> dict[str, Any] | None:
-    """Return the drill that waits for its boot; it is ready once the boot loader has it."""
+    """Return the pending drill; it is ready once the boot loader is set for it."""
     drill = view.trial.drill
     if drill is None:
         return None
@@ -170,7 +170,7 @@ def _failed_before(trial: Trial) -> str:
 
 
 def _brought(view: View) -> dict[str, str] | None:
-    """Return which package run brought what failed last, and how to take it back."""
+    """Return which package run brought the last failed boot set, and how to undo it."""
     trial = view.trial
     if not trial.condemned:
         return None
@@ -232,7 +232,7 @@ def _next(view: View) -> dict[str, Any] | None:
     trial, outlook, no_permission = view.trial, view.outlook, view.no_permission
     if outlook is None:
         return None
-    # One file that cannot be read may leave several parts unknown: each reason is told once.
+    # One unreadable file may leave several parts unknown; each reason is listed once.
     parts = (outlook.running, outlook.wanted, outlook.changes, outlook.next_entry)
     return {
         "at": outlook.taken_at,
@@ -256,7 +256,7 @@ def _next(view: View) -> dict[str, Any] | None:
 
 
 def _change(change: Change) -> dict[str, str]:
-    """Return a change without its kind and module, which are for our own decisions."""
+    """Return a change without its kind and module, which are only for internal decisions."""
     keys = ("area", "subject", "before", "after", "risk", "why")
     return {key: str(getattr(change, key)) for key in keys}
 
@@ -272,7 +272,7 @@ def _protection(protection: Protection | Unknown) -> dict[str, Any]:
 
 
 def fleet_of(asked: Asked | None, *, is_member: bool = False) -> dict[str, Any] | None:
-    """Return what the fleet said last, and of what; None on a node that asks no board.
+    """Return the fleet's last answer and its subject; None on a node without a board.
 
     A member that got no answer in this boot has neither an answer nor its time.
     """
@@ -306,7 +306,7 @@ def fleet_of(asked: Asked | None, *, is_member: bool = False) -> dict[str, Any] 
 
 
 def _trying_since(asked: Asked) -> str | None:
-    """Return since when a node has been trying what waits here, the longest; None if none does."""
+    """Return when the oldest running trial of our waiting candidate began; None without one."""
     if asked.fingerprint is None:  # then this node itself may be the one that tries it
         return None
     times = [entry.at for entry in asked.entries if entry.said is Said.TRYING and entry.at]

@@ -39,7 +39,7 @@ def without_names(value: Any) -> Any:
 
 
 def age_lines(host: Host, state: Mapping[str, Any]) -> list[str]:
-    """Return why the state is not that of now: no daemon runs, or it has just begun to."""
+    """Return why the state is stale: the daemon is not running, or has only just started."""
     if not is_daemon_away(host):
         before = "trialbootd has not looked at this boot yet: so it was in the last one."
         return [before, ""] if _is_of_another_boot(host, state) else []
@@ -61,7 +61,7 @@ def _is_of_another_boot(host: Host, state: Mapping[str, Any]) -> bool:
 
 
 def age_of(host: Host, at: Timestamp) -> str:
-    """Return how long ago a time of the state was, in words."""
+    """Return the age of a timestamp, in words."""
     minutes = int(seconds_since(at, host.moment()) // 60)
     if minutes < 1:  # or the clock was set back
         return "less than a minute"
@@ -80,12 +80,12 @@ def write_state(host: Host, state: Mapping[str, Any]) -> None:
 
 
 def write_progress(host: Host, text: str) -> None:
-    """Write how far the verification of this boot is. Everybody may read it."""
+    """Write the progress of this boot's verification. All users may read it."""
     _write_lines(host, PROGRESS, [text])
 
 
 def read_progress(host: Host, state: Mapping[str, Any]) -> str:
-    """Return how far the verification is that runs now; empty if none does."""
+    """Return the progress of the running verification; empty if none is running."""
     try:
         return host.read_text(PROGRESS).strip() if state.get("verifying") else ""
     except HostError:
@@ -93,7 +93,7 @@ def read_progress(host: Host, state: Mapping[str, Any]) -> str:
 
 
 def write_notice(host: Host, state: Mapping[str, Any]) -> None:
-    """Write what the person at the end of a package run must know."""
+    """Write the notice that is printed at the end of a package run."""
     lines = notice_lines(state) or [f"trialboot: {state['next']['sentence']}"]
     _write_lines(host, NOTICE, lines)
 

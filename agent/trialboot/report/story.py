@@ -1,4 +1,4 @@
-"""Tells the last trial: what happened, why, and what to do now."""
+"""Describes the last trial: what happened, why, and what to do now."""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -11,7 +11,7 @@ from trialboot.report.screens import MOST_LINES, to_the_minute, whose_cordon
 
 _ARMED: Final = regex(r"^armed: The next boot (.*?)\.? \([0-9a-f]{12}\)$", re.DOTALL)
 _CAUSE: Final = "the kernel refused "
-"""Begins the reasons that explain others, in the words of the kernel: they come first."""
+"""The prefix of reasons that quote the kernel. They explain the others, so they come first."""
 
 
 def why_lines(state: Mapping[str, Any]) -> list[str]:
@@ -22,7 +22,7 @@ def why_lines(state: Mapping[str, Any]) -> list[str]:
         return [none] if what == NOTHING else [none, f"to do: {what}"]
     room = MOST_LINES - 2  # the first and the last line are always there
     moments = [
-        # What was the next boot then is not any more; the moment after it has the fingerprint.
+        # Drop «The next boot», which is past now, and the fingerprint, which the next moment has.
         to_the_minute(moment["at"]) + "  " + _ARMED.sub(r"armed: \1", moment["text"])
         for moment in state["story"][-room:]
     ]
@@ -39,7 +39,7 @@ def why_lines(state: Mapping[str, Any]) -> list[str]:
 
 
 def _brought_lines(state: Mapping[str, Any]) -> Iterator[str]:
-    """Yield which package run brought what has failed, and what keeps it from coming back."""
+    """Yield which package run brought the failed boot set, and how to hold such updates."""
     brought = state.get("brought")  # not in older states
     if not brought or state["phase"] not in {Phase.CONDEMNED, Phase.RECOVERED, Phase.STRANDED}:
         return
@@ -51,7 +51,7 @@ def _brought_lines(state: Mapping[str, Any]) -> Iterator[str]:
 
 
 def _absence_lines(state: Mapping[str, Any]) -> Iterator[str]:
-    """Yield how long pods did not find this node for the trial, or that they still do not."""
+    """Yield how long the trial kept the node out of service, and any foreign cordon on it."""
     seconds = state.get("out_of_service_seconds")  # not in older states
     if seconds is not None:
         time = f"{int(seconds) // 60}:{int(seconds) % 60:02}"
@@ -61,7 +61,7 @@ def _absence_lines(state: Mapping[str, Any]) -> Iterator[str]:
 
 
 def _untried_lines(state: Mapping[str, Any]) -> list[str]:
-    """Return what the sound verdict on this boot was found without."""
+    """Return the reasons of the checks that a sound verdict on this boot left undecided."""
     verdict = state["verdict"] or {}
     if verdict.get("outcome") != Outcome.SOUND:
         return []  # its reasons are above

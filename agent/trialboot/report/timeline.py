@@ -1,7 +1,7 @@
 """Draws a trial as a picture: its boots one below the other, with its moments on them.
 
-Places are in per cent from left to right and in pixels from top to bottom, so that a narrow screen
-shrinks the bars and no letters. Each boot has lines of its own: no label can meet another one.
+Horizontal positions are in percent and vertical ones in pixels, so that a narrow screen shrinks
+the bars but not the text. Each boot has its own row, so labels cannot overlap.
 """
 
 from collections.abc import Mapping, Sequence
@@ -14,17 +14,17 @@ from trialboot.core.words import read_as
 from trialboot.report.markup import Element, element
 
 MOST_DOTS: Final = 14
-"""More dots than that touch each other on a telephone."""
+"""More dots than this would touch each other on a phone."""
 _ROW: Final = 54
 _LABEL, _BAR, _THICK, _NUMBER = 15, 24, 20, 38
-"""Pixels from the top of a row: its words, its bar, how thick that is, and the numbers on it."""
+"""In pixels: the offsets of a row's label and bar, the bar's height, the offset of its numbers."""
 _LONGEST_NAME: Final = 30
 TONES: Final[Mapping[End, str]] = {
     **dict.fromkeys((End.BLESSED, End.RECOVERED, End.SOUND), "good"),
     **dict.fromkeys((End.CONDEMNED, End.STRANDED, End.WORSE), "bad"),
     **dict.fromkeys((End.ON_TRIAL, End.NOT_KEPT, End.CUT_SHORT, End.UNSURE), "open"),
 }
-"""The class of the style that an end has."""
+"""The CSS class for each way in which a boot can end."""
 
 Dot: TypeAlias = tuple[int, Moment]
 """A moment with its number."""
@@ -37,14 +37,14 @@ class _Row(NamedTuple):
 
     @property
     def columns(self) -> int:
-        """A boot without any moment has a bar, too."""
+        """One column for each moment, but at least one, so that every boot has a bar."""
         return max(1, len(self.dots))
 
 
 def timeline(told: PastTrial) -> Element:
     """Return the picture as inline SVG. Its numbers are those of the moments, from 1."""
     dots: Sequence[Dot] = list(enumerate(told.story, 1))
-    if len(dots) > MOST_DOTS:  # the first and the last ones have room
+    if len(dots) > MOST_DOTS:  # show only the first and the last ones
         dots = [*dots[: MOST_DOTS // 2], *dots[-(MOST_DOTS // 2) :]]
     rows = _rows(told, dots)
     step = 100 / sum(row.columns for row in rows)

@@ -1,4 +1,4 @@
-"""Breaks lines at the width of a terminal: between words, with what follows indented."""
+"""Wraps lines at the width of a terminal: between words, with continuation lines indented."""
 
 import textwrap
 from collections.abc import Iterable, Iterator
@@ -7,11 +7,11 @@ from typing import Final
 from trialboot.core.regex import regex
 
 WIDTH = 80
-"""The width of a terminal that does not say it, and of the console."""
+"""The width of the console, and of a terminal that does not report its own."""
 _WHOLE: Final = regex(r"«[^»]*»|→ ")
-"""What is not broken: a command can be copied, and an arrow stands before what it leads to."""
+"""Text that is never broken: a command, so that it can be copied, and an arrow with its target."""
 _IN_PATH: Final = regex(r"(?<=/)([0-9a-f]{12})[0-9a-f]{52}(?=/)")
-"""The fingerprint of a boot set in a path: a shell finds it by its first digits and a star."""
+"""A boot set's fingerprint in a path, which is shortened to a glob: its first digits and `*`."""
 _BOUND: Final = "\N{NO-BREAK SPACE}"
 
 
@@ -30,7 +30,7 @@ def _parts(line: str, width: int) -> Iterator[str]:
 
 
 def fill(text: str, width: int, *, first: str = "", others: str = "", most: int = 0) -> list[str]:
-    """Return a text in lines with these margins; with `most`, what is longer is cut."""
+    """Wrap a text with these margins; with `most`, cut it after that many lines."""
     short = _IN_PATH.sub(r"\1*", text) if len(first + text) > width else text
     lines = textwrap.wrap(
         _WHOLE.sub(lambda found: found[0].replace(" ", _BOUND), short),

@@ -1,9 +1,9 @@
 """trialboot-ask.service, at shutdown: asks whether this reboot may try the armed candidate.
 
-It runs after the daemon has ended, and while the network still works. Its answer is for
-trialboot-take.service, which points the boot loader. Without an answer the known-good boots, and
-the candidate waits for another reboot. If this one tries it, the node is cordoned now: after the
-reboot pods would find it before trialboot does.
+It runs after the daemon has stopped, while the network still works. trialboot-take.service reads
+the answer and sets the one-shot. Without an answer the known-good boots, and the candidate waits
+for another reboot. If this reboot tries the candidate, the node is cordoned now, because after the
+reboot pods would be scheduled before trialboot could cordon it.
 """
 
 import sys
@@ -36,12 +36,12 @@ from trialboot.workers.node import work as update_node
 from trialboot.writers import store
 
 _SOCKET_SECONDS: Final = 5.0
-"""For each wait on the API server; the unit ends after 45."""
+"""The timeout of each wait for the API server; the unit's own limit is 45 seconds."""
 _OFF: Final = Permission(answer=Answer.OFF, why="this cluster has no board")
 
 
 def work(host: Host) -> None:
-    """Ask for the armed candidate, if a reboot needs permission here, and store the answer.
+    """Request permission for the armed candidate if this host needs it, and store the answer.
 
     Then cordon the node, if this reboot tries the candidate.
     """
@@ -54,7 +54,7 @@ def work(host: Host) -> None:
         return  # the next snapshot would have withdrawn it
     waits = is_waiting(host, decision.trial)
     if not waits and asks_others(host):
-        return  # it was booted already, or trialboot-take.service takes its one-shot back
+        return  # it was booted already, or trialboot-take.service withdraws its one-shot
     rebooting = startup.is_rebooting(host)
     if isinstance(rebooting, Unknown):
         raise HostError(f"no permission is asked for: {rebooting.why}")
@@ -70,7 +70,7 @@ def work(host: Host) -> None:
 
 
 def _cordon(host: Host, desired: DesiredState) -> None:
-    """Cordon the node as far as the API server answers; the trial itself wants it once more."""
+    """Cordon the node if the API server answers; the trial requests the cordon again anyway."""
     if not read_config(host).node.enabled:
         return
     before = store.load_desired(host)
@@ -106,7 +106,7 @@ def _ask(host: Host, trial: Trial, armed: Choice) -> Asked:
 
 
 def _answer(trial: Trial, permission: Permission) -> Permission:
-    """Return the answer that counts here: the operator may let this node go alone."""
+    """Return the effective answer: the operator's `go-alone` overrules the fleet."""
     return overruled(permission) if needs_no_permission(trial) else permission
 
 
@@ -118,7 +118,7 @@ def _ask_lock(host: Host, config: Config) -> Permission:
 
 
 def _ask_board(host: Host, config: Config, asked: Asked, claim: Claim, trial: Trial) -> Asked:
-    """Decide by the board, and write that this node tries the candidate before it does."""
+    """Decide by the board; if the answer is yes, first record this node's trial on it."""
     answers = [_OFF]
     with Api(host, config.node.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
         this = ThisNode(
@@ -145,10 +145,10 @@ def _ask_board(host: Host, config: Config, asked: Asked, claim: Claim, trial: Tr
 
 
 def _remember(host: Host, armed: Choice, asked: Asked) -> Asked:
-    """Store what the answer means for later boots. What cannot be stored is no permission.
+    """Store what the answer means for later boots. If that fails, there is no permission.
 
-    The candidate waits on disk before it is claimed: from the claim on, one that neither waits nor
-    runs has failed.
+    The candidate is stored as waiting before the claim is stored, because a claimed candidate that
+    is neither waiting nor running counts as failed.
     """
     membership = store.load_membership(host)
     if asked.permission.answer is Answer.OFF:

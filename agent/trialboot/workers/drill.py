@@ -1,6 +1,6 @@
-"""trialboot-drill.service: makes the boot of a drill fail, and no other.
+"""trialboot-drill.service: makes the boot of a drill fail, and never any other boot.
 
-It runs before trialbootd. That it fails is written down durably first, so that it happens once.
+It runs before trialbootd. The failure is recorded durably first, so that it happens only once.
 """
 
 import sys
@@ -22,7 +22,7 @@ from trialboot.workers import service
 from trialboot.writers import failing, store
 
 _PATIENCE: Final = 120.0
-"""Seconds for which a watchdog or a network card is waited for."""
+"""Seconds to wait for a watchdog or a network card."""
 _FAIL: Final = {
     Failure.PANIC: failing.panic,
     Failure.HANG: failing.hang,
@@ -31,7 +31,7 @@ _FAIL: Final = {
 
 
 def work(host: Host) -> None:
-    """Make this boot fail, or print why it is not the one that is to fail."""
+    """Make this boot fail, or print why it must not fail."""
     decision = store.read_decision(host)
     trial = decision.trial if isinstance(decision, Decision) else decision
     order = store.load(host, ORDER, Order)
@@ -61,7 +61,7 @@ def _what_is_missing(host: Host, failure: Failure) -> str:
 
 
 def _appears(host: Host, look: Callable[[Host], bool]) -> bool:
-    """Look again and again: a driver may be loaded after systemd has begun."""
+    """Poll for up to `_PATIENCE`, because a driver may be loaded after systemd has started."""
     until = host.monotonic() + _PATIENCE
     while not look(host):
         if host.monotonic() > until:

@@ -1,7 +1,7 @@
-"""trialboot-fleet.service: looks at the fleet's board, and keeps this node's entry right.
+"""trialboot-fleet.service: polls the rollout board, and keeps this node's entry up to date.
 
-The daemon starts it when `core.fleet.looktimes` says so. With a FleetLock server there is no
-board, and this gives back the slot that a reboot had.
+The daemon starts it at the times that `core.fleet.looktimes` computes. With a FleetLock server
+there is no board, and this worker gives back the slot that a reboot took.
 """
 
 import sys
@@ -38,7 +38,7 @@ _NO_BOARD: Final = Permission(answer=Answer.OFF, why="this cluster has no board"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Result:
-    """What a look has found; without a board, nothing but that."""
+    """The result of one poll. Without a board it only records that there is none."""
 
     asked: Asked
     looked: Looked
@@ -46,18 +46,18 @@ class _Result:
 
 
 def work(host: Host) -> None:
-    """Look at the board, or give the slot back, as the configuration says."""
+    """Poll the board, or give the FleetLock slot back, depending on the configuration."""
     config = read_config(host)
     if config.fleet.lock:
         _give_slot_back(host, config)
     elif config.node.enabled:
         _look(host, config)
-    else:  # whoever asks nobody must not wait for an answer
+    else:  # a node that asks nobody must not wait for an answer
         _remember(host, seen=False)
 
 
 def _look(host: Host, config: Config) -> None:
-    """Look at the board. Once it was seen, it is there until the API server denies it."""
+    """Poll the board. Once seen, it counts as present until the API server says otherwise."""
     trial, before = _read_trial(host), store.load_membership(host)
     candidate, seen = armed(trial), before.seen
     without = Asked(
@@ -81,7 +81,7 @@ def _look(host: Host, config: Config) -> None:
             _remember(host, seen=True, at=NEVER)
         if seen or isinstance(error, ClusterAwayError):
             raise
-        # Else this host has no cluster, or its nodes have no right to a board: there is none.
+        # Otherwise there is no board: this host has no cluster, or its nodes may not read one.
     _store_answer(host, result.asked)
     store.save(host, LOOKED, result.looked)
     _remember(host, seen=seen, at=result.asked.at, policies=result.has_policies)
@@ -90,7 +90,7 @@ def _look(host: Host, config: Config) -> None:
 def _member(host: Host, config: Config, api: Api, trial: Trial, before: Membership) -> ThisNode:
     since, candidate = armed_since(trial), armed(trial)
     outlook = store.load(host, store.OUTLOOK, Outlook)
-    # Package hooks have asked for the reboot in which a candidate was not tried, and ask no more.
+    # Package hooks requested the reboot that did not try the candidate, and will not ask again.
     is_overdue = bool(since) and seconds_since(since, api.moment()) > host.uptime()
     return ThisNode(
         node=node_name(api, config.node.name or None),
@@ -107,7 +107,7 @@ def _member(host: Host, config: Config, api: Api, trial: Trial, before: Membersh
 def _settle(
     api: Api, board: Board, member: ThisNode, empty: _Result, before: Membership
 ) -> _Result | None:
-    """Make this node's entry right, and return the answer that goes with it.
+    """Update this node's entry, and return the answer that goes with it.
 
     None if the board was deleted meanwhile.
     """
@@ -128,7 +128,7 @@ def _settle(
         candidate=subject,
         entries=said_of(settled, parts) if parts else (),
     )
-    # It does not hurry, and a node that waits for others has enough to ask.
+    # This query is not urgent, and a waiting node sends enough requests already.
     is_asked = before.has_policies is not True and armed(member.trial) is None
     return _Result(
         asked=asked,
@@ -138,7 +138,7 @@ def _settle(
 
 
 def _ask_policies(api: Api) -> bool | None:
-    """Return `has_policies`; None if a server does not say it, which keeps nobody waiting."""
+    """Return `has_policies`, or None if the query fails; that delays no candidate."""
     try:
         return has_policies(api)
     except ClusterError as error:
@@ -147,7 +147,7 @@ def _ask_policies(api: Api) -> bool | None:
 
 
 def _subject(member: ThisNode) -> Candidate | None:
-    """Return what people want to hear of: what is armed or refused, or else was tried last."""
+    """Return the candidate to report on: the armed one, the refused one, or the last tried."""
     if armed(member.trial) is None:
         last = member.refused or member.claim
         return last.candidate if last else None
@@ -161,7 +161,7 @@ def _store_answer(host: Host, asked: Asked) -> None:
 def _remember(
     host: Host, *, seen: bool, at: Timestamp = NEVER, policies: bool | None = None
 ) -> None:
-    """Store what is new about the board, and leave the rest of the record as it is by now."""
+    """Update the membership record, keeping the current values of its other fields."""
     repair(host, store.MEMBERSHIP, Membership)
     if isinstance(store.load(host, store.MEMBERSHIP, Membership), Unknown):
         store.set_aside(host, store.MEMBERSHIP)

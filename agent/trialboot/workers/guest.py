@@ -11,7 +11,7 @@ from trialboot.workers import service
 from trialboot.writers import store
 
 _GUEST: Final = f"{FOLDER}/guest.json"
-"""What the service is to run: a `Guest`."""
+"""The `Guest` that the service runs."""
 _UNIT: Final = "trialboot-guest.service"
 _GRACE: Final = 30.0
 _MOST_WORDS: Final = 4096
@@ -33,8 +33,8 @@ def work(host: Host) -> None:
 def run_guest(host: Host, guest: Guest) -> None:
     """Run a guest in the sandbox of its service; without systemd, in this process.
 
-    What it says is in its folder, also where it was ended or did not start: then it says nothing.
-    Raises `StoreError`, and `HostError` if systemd refuses.
+    Its output is in its folder. A guest that was killed or did not start leaves no output. Raises
+    `StoreError`, and `HostError` if systemd refuses.
     """
     store.save(host, _GUEST, guest)
     if systemd.is_systemd_here(host):

@@ -1,6 +1,6 @@
-"""The first process of a rehearsal's virtual machine: tries what this node's network needs.
+"""The first process of a rehearsal's virtual machine: tests what this node's network needs.
 
-The next kernel has started it, from an initramfs that `writers.guest` has made.
+The kernel of the next boot starts it, from an initramfs that `writers.guest` has built.
 """
 
 import json
@@ -21,21 +21,21 @@ _EACH_SECONDS: Final = 120.0
 """An emulated processor takes up to 16 s for a program with a million steps."""
 _STEP_SECONDS: Final = 30.0
 _STEPS_SECONDS: Final = 200.0
-"""For all steps. Some 40 take 20 s on an emulated processor, and longer on a busy node."""
+"""The limit for all steps. About 40 take 20 s on an emulated processor, longer on a busy node."""
 _MOST_WORDS: Final = 4096
 _LOADED: Final = "/proc/modules"
 _NO_HARDWARE: Final = "No such device"
 
 
 def main() -> None:
-    """Do what the plan says, write the result to the second serial port, and switch off."""
+    """Carry out the plan, write the result to the second serial port, and power off."""
     try:
         firstprocess.mount_all()
         host = Host()
         report = _work(host, parse(Plan, json.loads(Path(PLAN).read_text(encoding="utf-8"))))
         line = json.dumps(plain(report))
         Path(host.architecture.guest.result).write_text(f"{line}\n", encoding="utf-8")
-    except BaseException as error:  # noqa: BLE001  the machine has to end, and its console says why
+    except BaseException as error:  # noqa: BLE001  the guest must power off; the console shows why
         complain(f"the rehearsal has failed: {error!r}")
     finally:
         firstprocess.end_machine()
@@ -50,7 +50,7 @@ def _work(host: Host, plan: Plan) -> Report:
 
 
 def _load_modules(host: Host, names: tuple[str, ...]) -> tuple[Done, ...]:
-    """Load all modules at once, and ask again for each that did not come."""
+    """Load all modules at once, then retry each one that was not loaded."""
     if names:
         _do(host, "modules", ("modprobe", "--all", *names))
     loaded = host.read_text(_LOADED) if names else ""
@@ -61,13 +61,13 @@ def _load_modules(host: Host, names: tuple[str, ...]) -> tuple[Done, ...]:
 
 
 def _load(host: Host, name: str) -> Done:
-    """Load a module. One that only misses its hardware was taken: the guest has no hardware."""
+    """Load a module. Missing hardware counts as success, because the guest has no hardware."""
     done = _do(host, f"module {name}", ("modprobe", name))
     return Done(name=done.name) if done.why.endswith(_NO_HARDWARE) else done
 
 
 def _steps(host: Host, steps: tuple[Step, ...]) -> Iterator[Done]:
-    """Do the steps while there is time: without an end, the machine would have said nothing."""
+    """Run the steps while there is time: a guest that is killed reports nothing at all."""
     end = host.monotonic() + _STEPS_SECONDS
     for step in steps:
         if host.monotonic() > end:
@@ -78,13 +78,13 @@ def _steps(host: Host, steps: tuple[Step, ...]) -> Iterator[Done]:
 def _step(host: Host, step: Step) -> Done:
     if not step.text:
         return _do(host, step.name, step.command)
-    text = Path("/tmp/text")  # noqa: S108  the folder of the guest itself
+    text = Path("/tmp/text")  # noqa: S108  the guest's own /tmp
     text.write_text(step.text, encoding="utf-8", errors="surrogateescape")
     return _do(host, step.name, ("sh", "-c", 'exec "$@" < /tmp/text', "sh", *step.command))
 
 
 def _do(host: Host, name: str, command: tuple[str, ...]) -> Done:
-    """Run a command, and return what it said if it failed."""
+    """Run a command; if it fails, the result contains its output."""
     try:
         ran = host.run_check(
             command, seconds=_STEP_SECONDS, most_bytes=_MOST_WORDS, environment={}

@@ -1,7 +1,7 @@
 """Sends packets from a pod to a Service on another node, in the virtual machine of a rehearsal.
 
-Pod and nodes are network namespaces of the guest. The kernel answers for the server until the data
-is read, so that one thread is client and server.
+Pod and nodes are network namespaces of the guest. The kernel accepts the connection and buffers
+the data until it is read, so one thread can be both client and server.
 """
 
 import os
@@ -29,7 +29,7 @@ _DATA: Final = b"packet " * 4000
 
 
 def main() -> None:
-    """Lay the way that the arguments name, and send data both ways."""
+    """Set up the network path that the arguments describe, and send data both ways."""
     try:
         _send(*_lay(Host(), PodWay(*sys.argv[1:])))
     except (OSError, HostError) as error:
@@ -55,7 +55,7 @@ def _lay(host: Host, way: PodWay) -> tuple[PodWay, NewNamespace, NewNamespace]:
 
 
 def _ip(host: Host, lines: list[str]) -> None:
-    """Run commands of `ip` at once, from a file that only this process has."""
+    """Run `ip` commands as one batch, from an anonymous file in memory."""
     text = os.memfd_create("commands")
     try:
         os.write(text, "\n".join([*lines, ""]).encode())
@@ -65,7 +65,7 @@ def _ip(host: Host, lines: list[str]) -> None:
 
 
 def _run(host: Host, command: tuple[str, ...]) -> None:
-    """Run a command. Raises `HostError` with all that it said: the reason is seldom at the end."""
+    """Run a command. Raises `HostError` with its whole output: the reason is seldom last."""
     ran = host.run_check(command, seconds=_SECONDS, most_bytes=_MOST_WORDS, environment={})
     if ran.code != 0:
         raise HostError(f"{command[0]}: {ran.output.decode(errors='replace').strip()}")

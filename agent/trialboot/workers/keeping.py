@@ -31,7 +31,7 @@ def keep(host: Host, loader: Loader, choice: Choice, cache: Cache) -> None:
     """Keep what a menu entry boots. Raises `VaultError`."""
     boot_set = choice.boot_set
     if boot_set.fingerprint in bootsets.kept(host):
-        with suppress(VaultError):  # a damaged one is kept anew, from the entry's files
+        with suppress(VaultError):  # a damaged one is kept again, from the entry's files
             bootsets.verify(host, boot_set.fingerprint)
             return
     entry = next((each for each in loader.state().entries if each.id == choice.entry), None)
@@ -45,7 +45,7 @@ def keep(host: Host, loader: Loader, choice: Choice, cache: Cache) -> None:
 def _keep_with_room(
     host: Host, loader: Loader, boot_set: BootSet, sources: Sources, cache: Cache
 ) -> None:
-    """Keep a boot set. If room lacks, delete others first, but never what the menu boots."""
+    """Keep a boot set. If space runs out, delete others, but never the one the menu boots."""
     try:
         bootsets.keep(host, boot_set, sources, cache)
     except VaultRoomError as error:
@@ -112,9 +112,9 @@ def _sources(host: Host, entry: MenuEntry | None, files: list[str], release: str
 
 
 def keep_anew(host: Host, loader: Loader, boot_set: BootSet, cache: Cache, why: str) -> None:
-    """Keep a damaged boot set again: each part from the vault if it is whole there, or the host.
+    """Keep a damaged boot set again: each part from the vault if intact, or from the host.
 
-    Raises `VaultError` if a part is in neither; then what is kept stays as it is.
+    Raises `VaultError` if a part is in neither place; the vault then stays as it is.
     """
     hashes: Cache = {}
     lost = _keep_remains(host, loader, boot_set, None, hashes)

@@ -1,8 +1,8 @@
 """trialboot-late-start.service: starts the daemon if the boot of a trial takes too long.
 
-trialbootd is ordered after the network and the kubelet, so that it is stopped before them. If a
-job of theirs never ends (wait-online or k3s, without a time limit), it would never start, and the
-candidate would never be judged. The timer starts this worker until the daemon runs.
+trialbootd is ordered after the network and the kubelet, so that it is stopped before them. If one
+of their jobs never ends (wait-online or k3s, without a time limit), the daemon would never start,
+and the candidate would never be judged. The timer starts this worker until the daemon runs.
 """
 
 import sys
@@ -21,7 +21,7 @@ _TIMER: Final = "trialboot-late-start.timer"
 
 
 def work(host: Host) -> None:
-    """Start the daemon without what it waits for; if that is impossible, leave the trial."""
+    """Start the daemon without its dependencies; if that is impossible, leave the trial."""
     if startup.is_active(host, _DAEMON) is True:
         host.run(["systemctl", "stop", "--no-block", _TIMER])
         return

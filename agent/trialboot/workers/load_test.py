@@ -8,11 +8,11 @@ from trialboot.workers import service
 from trialboot.writers import store
 
 _SECONDS = 40.0
-"""Well within TimeoutStartSec of the unit. What is not loaded by then has no verdict."""
+"""Well within TimeoutStartSec of the unit. Programs not loaded by then get no verdict."""
 
 
 def work(host: Host) -> None:
-    """Store the result for the verdict. If it is missing, the boot continues all the same."""
+    """Store the result for the verdict. The boot continues even if there is no result."""
     store.save(host, loadtest.RESULT, loadtest.run(host, seconds=_SECONDS), mode=0o644)
 
 

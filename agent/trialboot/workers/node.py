@@ -1,7 +1,7 @@
 """trialboot-node.service: writes the stored desired state into this node's Node object.
 
-It tries once. The daemon starts it again, after longer and longer pauses, until all is written,
-and later to look whether the Node still says so.
+It tries once. The daemon starts it again, with growing pauses, until everything is written, and
+later to check that the Node still matches.
 """
 
 import sys
@@ -36,15 +36,15 @@ _OVERRULED: Final = (
 
 
 def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
-    """Bring the Node to it, and store what the API server has accepted, even if that is not all.
+    """Deliver the desired state, and store what the API server accepted, even if only a part.
 
     `timeout` is in seconds, for each wait on the API server.
     """
-    with suppress(StoreError):  # on a full disk the copy is read all the same
+    with suppress(StoreError):  # on a full disk the copy is still read
         repair(host, store.DELIVERED, store.Delivered)
     desired, boot = _read_desired(host), host.boot_id()
     if desired is None or desired.boot != boot:
-        return  # what was true of another boot need not be true of this one
+        return  # the desired state of another boot may not apply to this one
     config = read_config(host).node
     before = store.load_delivered(host)
     told = before.notices if isinstance(before, store.Delivered) else ()
@@ -61,11 +61,11 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
         is_look = isinstance(before, store.Delivered) and before.desired == desired
         _follow_absence(host, desired, result, now=api.moment(), is_look=is_look)
     if result.whose or not result.cordoned:
-        service.spare(lambda: store.remove(host, store.PODS))  # the next cordon begins anew
+        service.spare(lambda: store.remove(host, store.PODS))  # the next cordon starts afresh
     notices = (*told, *sorted(result.notices))[-store.NOTICES_REMEMBERED :]
     why = "; ".join(str(error) for error in result.trouble)
     if not all(isinstance(error, RefusedError) for error in result.trouble):
-        # The cordon is written; what is missing is not stored as delivered, and follows later.
+        # The cordon is written; the rest is not stored as delivered, and follows later.
         store.save_notices(host, notices)
         raise ClusterAwayError(why)
     delivered = store.Delivered(
@@ -78,14 +78,14 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
     )
     if delivered != before:
         store.save_delivered(host, delivered)
-        if desired.cordoned and not result.cordoned:  # somebody has taken it off for good
+        if desired.cordoned and not result.cordoned:  # somebody keeps removing the cordon
             complain(_OVERRULED)
     if why:
         raise RefusedError(why)
 
 
 def _read_desired(host: Host) -> DesiredState | None:
-    """Return what is stored. What cannot be read is set aside, and raises `StoreError`."""
+    """Return the stored desired state. Set an unreadable one aside, and raise `StoreError`."""
     desired = store.load_desired(host)
     if isinstance(desired, Unknown):
         aside = store.set_aside(host, store.DESIRED)
@@ -117,28 +117,28 @@ def _follow_absence(
 
 
 def _is_drained(host: Host, api: Api, name: str) -> bool:
-    """Return whether somebody has drained this node since trialboot has cordoned it."""
+    """Return whether somebody has drained this node since trialboot cordoned it."""
     before = store.load(host, store.PODS, PodsSeen)
     absence = store.load(host, store.ABSENCE, Absence)
     since = api.moment()
     if isinstance(absence, Absence) and absence.seconds is None:
-        since = absence.since  # the reboot has cordoned it
+        since = absence.since  # it was cordoned before the reboot
     try:
         seen = look_at_pods(api, name, before if isinstance(before, PodsSeen) else None, since)
     except ClusterAwayError:
         raise
     except ClusterError as error:
         complain(f"whether somebody drains this node is not known: {error}")
-        service.spare(lambda: store.remove(host, store.PODS))  # it may be too old for an answer
+        service.spare(lambda: store.remove(host, store.PODS))  # it may be too old to ask about
         return False
     service.spare(lambda: store.save(host, store.PODS, seen))
     return seen.drained
 
 
 def _settled(before: object, desired: DesiredState) -> frozenset[str]:
-    """Return the Events that are not tried again: all of this was, and they were refused.
+    """Return the Events not to retry: the desired state was delivered, so they were refused.
 
-    The next desired state brings them again.
+    They are sent again with the next desired state.
     """
     is_same = isinstance(before, store.Delivered) and before.desired == desired
     return frozenset(notice.key for notice in desired.notices) if is_same else frozenset()
@@ -146,7 +146,7 @@ def _settled(before: object, desired: DesiredState) -> frozenset[str]:
 
 @contextmanager
 def _remembered(host: Host, api: Api) -> Iterator[None]:
-    """Store whether the API server answers in this boot: at first not, as a request may hang."""
+    """Store whether the API server answers in this boot: «no» first, as a request may hang."""
     before = store.load(host, store.API_SERVER, ApiServer)
     if isinstance(before, ApiServer) and before.answered:
         yield
@@ -163,7 +163,7 @@ def _remembered(host: Host, api: Api) -> Iterator[None]:
 
 
 def _is_own(host: Host, address: str) -> bool:
-    """Return whether the API server runs on this node, or is reached through a process of it."""
+    """Return whether the API server runs on this node, or is reached through a local process."""
     name = urlsplit(address).hostname or ""
     try:
         is_loopback = ip_address(name).is_loopback

@@ -1,4 +1,4 @@
-"""trialboot-notify.service: tells the operator's programs what has happened.
+"""trialboot-notify.service: passes events to the operator's programs.
 
 Each program gets the events in the order in which they happened. One that fails is started again
 for the same event when the daemon next starts this worker; its later events wait until then.
@@ -25,20 +25,20 @@ from trialboot.workers import service
 from trialboot.writers import notices, store
 
 SECONDS: Final = 30.0
-"""The most that a program may take for one event."""
+"""The time limit of one program for one event."""
 MOST_SECONDS: Final = 240.0
-"""All programs together: their service has a minute more (TimeoutStartSec=)."""
+"""The time limit of all programs together; the service has a minute more (TimeoutStartSec=)."""
 GIVEN_UP: Final = 86400.0
-"""Seconds of one boot: a program that still fails then is not started for an event again."""
+"""Seconds, within one boot, after which an event is dropped for a program that still fails."""
 DOCUMENT: Final = f"{store.RUN}/notification.json"
-"""What the last program has read."""
+"""The standard input of the last program that was run."""
 TEST: Final = f"{store.RUN}/notify-test"
-"""The operator makes this file to try all programs."""
-_MOST_OUTPUT: Final = 4096  # bytes of each
+"""The operator creates this file to test all programs."""
+_MOST_OUTPUT: Final = 4096  # bytes per program
 
 
 def work(host: Host) -> None:
-    """Start the programs for all that waits. Raises `HostError` with what was not delivered."""
+    """Run the programs for all queued events. Raises `HostError` with those that failed."""
     name = host.read_text("/proc/sys/kernel/hostname").strip()
     programs = {program.name: program for program in read_notifiers(host)}
     _add_test(host, tuple(programs))
@@ -58,15 +58,15 @@ def work(host: Host) -> None:
 
 
 def _age(host: Host, queued: notices.Queued) -> float:
-    """Return for how many seconds an event has surely waited: at most since the start.
+    """Return for how many seconds an event has certainly waited: at most the uptime.
 
-    With a clock that is ahead until it is synchronised, all would seem to have waited for years.
+    Otherwise a clock that is ahead until it is synchronised could make all events look years old.
     """
     return min(host.now().timestamp() - queued.since, host.uptime())
 
 
 def _deliver(host: Host, program: OperatorProgram, notification: Notification, name: str) -> str:
-    """Run a program for an event; return why it has not taken it, or an empty string."""
+    """Run a program for an event; return why it failed, or an empty string."""
     if program.refusal:
         return f"was not run: {program.refusal}"
     document = host.path(DOCUMENT)
@@ -74,7 +74,7 @@ def _deliver(host: Host, program: OperatorProgram, notification: Notification, n
     try:
         write_durably(document, f"{content}\n".encode())
         ran = host.run_check(
-            # The shell opens the document as standard input, and becomes the program.
+            # The shell opens the document as standard input, and executes the program.
             [
                 *("/bin/sh", "-c", 'document=$1; shift; exec "$@" <"$document"', "sh"),
                 *(str(document), str(program.path)),
@@ -95,7 +95,7 @@ def _deliver(host: Host, program: OperatorProgram, notification: Notification, n
 
 
 def _add_test(host: Host, programs: tuple[str, ...]) -> None:
-    """Add an event for all programs, if the operator asks for one."""
+    """Queue a test event for all programs, if the operator has asked for one."""
     if not host.exists(TEST):
         return
     host.path(TEST).unlink()

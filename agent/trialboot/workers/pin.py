@@ -104,7 +104,7 @@ def work(host: Host) -> None:
 def _perform_without(host: Host, partition: str, trial: Trial, actions: Sequence[Action]) -> None:
     """Perform actions although the boot loader's files are not mounted.
 
-    Only what a restart does by itself can be done: end the one-shot, and boot the known-good.
+    Only what a restart does by itself is possible: ending the one-shot and booting the known-good.
     """
     lost = f"{partition} is not mounted in this boot"
     for action in actions:
@@ -124,9 +124,9 @@ def _perform_without(host: Host, partition: str, trial: Trial, actions: Sequence
 
 
 def _clean_entries(host: Host) -> None:
-    """Remove our words from the host's own boot entries, before one of them is kept or booted.
+    """Remove our kernel arguments from the host's own entries, before one is kept or booted.
 
-    An entry gets them if the known-good ran when kernel-install wrote it.
+    An entry inherits them if the known-good was running when kernel-install wrote it.
     """
     try:
         for entry in inherited.clean_entries(host):
@@ -179,9 +179,9 @@ def _perform_decided(
 
 
 def _set_meanwhile(host: Host, menu: Menu, trial: Trial) -> str:
-    """Return which entry somebody has set to boot once since the snapshot; empty for none.
+    """Return the entry that somebody has set to boot once since the snapshot, or an empty string.
 
-    Between the two a boot set is kept, which may take a minute.
+    A boot set is kept between the snapshot and this check, which may take a minute.
     """
     once = next_entry(menu) if menu.once else None
     outlook = store.load(host, store.OUTLOOK, Outlook)
@@ -193,14 +193,14 @@ def _set_meanwhile(host: Host, menu: Menu, trial: Trial) -> str:
 
 
 def _forget_waiting(host: Host) -> None:
-    """Delete the one-shot that waits. If that fails: a reboot takes only what is armed."""
+    """Delete the waiting one-shot. A failure is harmless: a reboot only tries what is armed."""
     service.spare(lambda: store.remove(host, store.WAITING))
 
 
 def _let_wait(host: Host, loader: Loader, candidate: Choice) -> None:
     """Store that the candidate waits for permission. Until then the boot loader has no one-shot.
 
-    As where the candidate gets it at once, this replaces any other one-shot.
+    Like a one-shot that is set at once, this replaces any other one-shot.
     """
     loader.forget_once()
     waiting = Waiting(entry=candidate.entry, fingerprint=candidate.boot_set.fingerprint)
@@ -246,7 +246,7 @@ def _perform_on_loader(host: Host, loader: Loader, action: Action) -> None:
 def _unpin(host: Host, loader: Loader) -> None:
     """Give the boot loader back to the host. Raises `NotGivenBackError`."""
     menu = read_menu(host)
-    if isinstance(menu, Menu) and not menu.entries:  # what is on its partition would stay
+    if isinstance(menu, Menu) and not menu.entries:  # our files on its partition would stay
         raise NotGivenBackError(NO_ENTRY)
     try:
         loader.remove()
@@ -270,7 +270,7 @@ def _repair(host: Host, loader: Loader, boot_set: BootSet, cache: Cache) -> None
         keep_anew(host, loader, boot_set, cache, str(error))
         bootsets.verify(host, boot_set.fingerprint)
     with ExitStack() as stack:
-        # All five are done even if one fails: without its modules it still has its initrd.
+        # All five steps run even if one fails: without its modules it still has its initrd.
         stack.callback(_boot_kept, host, loader, boot_set)
         stack.callback(ownfiles.own_initrds, host, boot_set.fingerprint)
         stack.callback(linkedmodules.add_linked, host, boot_set, cache)
@@ -281,11 +281,11 @@ def _repair(host: Host, loader: Loader, boot_set: BootSet, cache: Cache) -> None
 
 
 def _give_back(host: Host, loader: Loader, trial: Trial) -> str:
-    """Give the host its own default back if ours names a missing file; return a text about it.
+    """Give the host's default back if ours names a missing file; return a text for the error.
 
-    A boot without a trial is better than a menu that waits for somebody. But the host's own
-    default must have all its files, or nothing is gained. At rest only a drill has a one-shot of
-    ours: any other one that waits stays.
+    A boot without a trial is better than a menu that waits for input. But the host's own default
+    must have all its files, or nothing is gained. At rest only a drill has a one-shot of ours, so
+    any other pending one-shot stays.
     """
     try:
         menu = without_once(loader.state())
@@ -314,27 +314,28 @@ def _own_default(host: Host, menu: Menu) -> MenuEntry:
 
 
 def _tidy_once(loader: Loader) -> None:
-    """Delete what is left of a one-shot that has booted. One that still waits is not ours."""
+    """Delete the remains of a one-shot that has booted. One that is still pending is not ours."""
     try:
         if not loader.state().once:
             loader.forget_once()
     except LoaderError as error:
-        # No verdict waits for it: it leads to the default, and the next one-shot replaces it.
+        # This must not delay the verdict: the remains boot the default, and the next one-shot
+        # replaces them.
         complain(f"something is left of the one-shot: {error}")
 
 
 def _secure(host: Host, loader: Loader, boot_set: BootSet) -> None:
     """Make sure that the next boot is this kept boot set, before an automatic reboot.
 
-    Damaged files (`VaultError`) always prevent the reboot: what would boot instead has not proven
-    itself. A failed write (a full or read-only /boot, a broken environment block) does not, if
-    what is on disk leads to the known-good as it was kept: the default was set and read back when
-    the trial was armed, and the loader itself has deleted the one-shot. If it leads elsewhere, to
-    an entry that somebody has edited, or is not understood, there is no reboot, and the daemon
+    Damaged files (`VaultError`) always prevent the reboot, because whatever would boot instead has
+    not proven itself. A failed write (a full or read-only /boot, a broken environment block) does
+    not, if the files on disk lead to the known-good as it was kept: the default was set and read
+    back when the trial was armed, and the loader itself has deleted the one-shot. If they lead
+    elsewhere, lead to an edited entry, or are not understood, there is no reboot, and the daemon
     tries again.
     """
     _check_idle(host)
-    if not loader.state().entries:  # not a damage, which would end all tries to go back
+    if not loader.state().entries:  # not a VaultError, which would end all rollback attempts
         raise LoaderError(f"a restart may not end on the known-good: {NO_ENTRY}")
     bootsets.verify(host, boot_set.fingerprint)
     boot_kept: Callable[[], None] = partial(_boot_kept, host, loader, boot_set)
@@ -355,14 +356,14 @@ def _secure(host: Host, loader: Loader, boot_set: BootSet) -> None:
 
 
 def _check_idle(host: Host) -> None:
-    """Raise `HostError` if a reset would cut off somebody's work."""
+    """Raise `HostError` if a reset would interrupt other work."""
     if work := read_work(host):
         why = work.why if isinstance(work, Unknown) else f"{work} must not be cut off"
         raise HostError(f"the reboot into the known-good waits: {why}")
 
 
 def _failure_of(write: Callable[[], None]) -> str:
-    """Write to the boot loader; return why that has failed, or an empty string."""
+    """Write to the boot loader; return why that failed, or an empty string."""
     try:
         write()
     except (LoaderError, OSError) as error:

@@ -1,4 +1,4 @@
-"""trialboot-prove.service: tries from inside pods to reach the targets of the configuration."""
+"""trialboot-prove.service: tries to reach the configured targets from inside pods."""
 
 import sys
 

@@ -1,4 +1,4 @@
-"""trialboot-rehearse.service: asks the kernel of the next boot what this node's network needs."""
+"""trialboot-rehearse.service: tests the next boot's kernel for what this node's network needs."""
 
 import sys
 from functools import partial
@@ -18,7 +18,7 @@ from trialboot.writers import store
 
 
 def work(host: Host) -> None:
-    """Rehearse what the last snapshot has seen, and store the result for the next one."""
+    """Rehearse the boot set of the last snapshot, and store the result for the next snapshot."""
     outlook = _outlook(host)
     found = rehearse(host, outlook, partial(run_guest, host), partial(read_needs, host))
     if found is None or not isinstance(outlook.wanted, Choice):
@@ -30,7 +30,7 @@ def work(host: Host) -> None:
 
 
 def _outlook(host: Host) -> Outlook:
-    """Return the outlook of this boot; without a daemon, look now. Raises `HostError`."""
+    """Return this boot's stored outlook; without one, read it now. Raises `HostError`."""
     outlook = store.load(host, store.OUTLOOK, Outlook)
     if isinstance(outlook, Outlook) and outlook.boot == host.boot_id():
         return outlook

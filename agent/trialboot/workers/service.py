@@ -12,7 +12,7 @@ from trialboot.writers import store
 def run(worker: str, work: Callable[[Host], None]) -> int:
     """Do the work of a worker on this host; if it fails, store why for the daemon."""
     host = Host()
-    # A worker that its time limit ends stores no reason, and an older one must not be read then.
+    # A worker killed at its time limit stores no reason, and an older one must not be read then.
     store.forget_trouble(host, worker)
     try:
         work(host)
@@ -20,11 +20,11 @@ def run(worker: str, work: Callable[[Host], None]) -> int:
         complain(str(error))
         _store_trouble(host, worker, error, str(error))
         return error.exit_code
-    except OSError as error:  # of the disk, say: it names the file
+    except OSError as error:  # a disk error, for example; the message names the file
         complain(str(error))
         _store_trouble(host, worker, error, str(error))
         return HostError.exit_code
-    except Exception as error:  # a fault of our own: «failed» alone would help nobody
+    except Exception as error:  # a bug in trialboot: «failed» alone would help nobody
         _store_trouble(host, worker, error, f"a fault in trialboot: {error!r}")
         raise
     return 0
@@ -38,7 +38,7 @@ def _store_trouble(host: Host, worker: str, error: Exception, why: str) -> None:
 
 
 def tell(text: str) -> None:
-    """Print a line for when the machine goes down: the journal has it, and so has the console."""
+    """Print a line while the machine goes down, for both the journal and the console."""
     say(f"trialboot: {text}")
 
 

@@ -43,7 +43,7 @@ def exit_on_sigterm() -> None:
 def _changed_packages(
     host: Host, packages: tuple[Package, ...] | Unknown
 ) -> tuple[PackageChange, ...] | Unknown:
-    """Compare the packages with the list that the daemon has accepted last; store the new list."""
+    """Compare the packages with the list that the daemon last accepted; store the new list."""
     if isinstance(packages, Unknown):
         return packages
     try:

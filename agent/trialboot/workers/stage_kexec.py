@@ -2,8 +2,8 @@
 
 When the kernel has the candidate in memory, this worker leaves a mark in /run. Once all file
 systems are unmounted, /usr/lib/systemd/system-shutdown/trialboot-kexec finds the mark and starts
-the candidate instead of a reboot. The last step here deletes the one-shot from its block: after a
-power cut before that step it still waits, after a later one the candidate never came up.
+the candidate instead of a reboot. The last step here deletes the one-shot from its block. After a
+power cut before that step the candidate still waits; after a later one it counts as never come up.
 """
 
 import secrets
@@ -93,7 +93,7 @@ def _stage(
 
 
 def _delete_one_shot(host: Host, token: str, unstage: Callable[[], None]) -> None:
-    """Leave the mark, then delete the one-shot. If that fails, undo all: the one-shot waits."""
+    """Write the mark, then delete the one-shot. On failure undo the staging: it still waits."""
     mark = host.path(MARK)
     try:
         mark.write_bytes(b"")

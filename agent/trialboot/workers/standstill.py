@@ -1,10 +1,10 @@
 """trialboot-standstill.service: reboots a trial that has ended in emergency or rescue mode.
 
-Both targets start it, and so does trialboot-late-start.service if the system never finishes its
-start. Without it, such a candidate would wait for a human forever, because trialbootd is part of
-multi-user.target. Nothing is written here. After the reboot the known-good runs while the record
-still says that a trial is on, so trialbootd counts the candidate as failed («never came up», «went
-down»). The known-good itself is never left, so a candidate causes at most one such reboot.
+Both targets start it, and so does trialboot-late-start.service if the system never finishes
+starting. Without it, such a candidate would wait for a human forever, because trialbootd is part
+of multi-user.target. Nothing is written here. After the reboot the known-good runs while the
+record still shows a trial, so trialbootd counts the candidate as failed («never came up», «went
+down»). This worker never reboots the known-good, so a candidate causes at most one such reboot.
 """
 
 import sys
@@ -30,7 +30,7 @@ _DAEMON: Final = "trialbootd.service"
 
 
 def work(host: Host) -> None:
-    """Announce the reboot, wait, and reboot; or print why this boot is not left."""
+    """Announce the reboot, wait, and reboot; or print why there is no reboot."""
     why = _why_stay(host)
     if why:
         service.tell(f"this boot stands still, and trialboot does nothing: {why}")
@@ -72,7 +72,7 @@ def _why_stay(host: Host) -> str:
 
 
 def _read_work(host: Host) -> str | Unknown:
-    """Return what a reset would cut off; empty if nothing."""
+    """Return the work that a reset would interrupt; empty if there is none."""
     updating = startup.is_updating(host)
     if isinstance(updating, Unknown):
         return updating

@@ -1,9 +1,9 @@
-"""trialboot-take.service, at shutdown: lets a reboot with permission try the candidate that waits.
+"""trialboot-take.service, at shutdown: lets a reboot with permission try the waiting candidate.
 
-It runs behind trialboot-ask.service, whose answer it reads, and before trialboot-kexec.service.
-Without that it takes back a one-shot that the boot loader got before this node had a fleet; so it
-does where somebody needs the next boot for other work. A one-shot that somebody else has set is
-never touched. At the end it stores what is to boot, for the next boot to compare.
+It runs after trialboot-ask.service, whose answer it reads, and before trialboot-kexec.service.
+Without permission it withdraws a one-shot that was set before this node had a fleet. It also
+withdraws ours if other work needs the next boot. A foreign one-shot is never touched. Finally it
+stores which entry should boot, for the next boot to compare.
 """
 
 import sys
@@ -36,9 +36,9 @@ from trialboot.writers import contentcache, store
 
 
 def work(host: Host) -> None:
-    """Point the boot loader, tell at the console what boots and why, and store what boots."""
+    """Set the boot loader, print on the console what boots and why, and store what boots."""
     answer = store.load(host, store.PERMISSION, Asked)
-    service.spare(lambda: store.remove(host, store.PERMISSION))  # it is for this reboot alone
+    service.spare(lambda: store.remove(host, store.PERMISSION))  # valid for this reboot only
     decision = store.read_decision(host)
     if not isinstance(decision, Decision) or not decision.trial.pinned:
         return
@@ -55,11 +55,11 @@ def work(host: Host) -> None:
 
 
 def keep_default(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
-    """Make the known-good the default again if it was and is not; return the menu as it is then.
+    """Restore the known-good as the default if that was changed; return the resulting menu.
 
-    A package or a person may have changed it since the last snapshot, and what it names then has
-    not proven itself: it would boot again after each panic. If that fails the machine goes down
-    all the same, and the console says why.
+    A package or a person may have changed the default since the last snapshot, to an entry that
+    has not proven itself and would boot again after each panic. If restoring it fails, the
+    shutdown continues, and the console shows why.
     """
     if is_armed(host) is not True or not trial.pinned or trial.known_good is None:
         return menu
@@ -77,7 +77,7 @@ def keep_default(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
 def _let_try(
     host: Host, loader: Loader, menu: Menu, decision: Decision, answer: Asked | None
 ) -> Menu:
-    """Set the one-shot if this reboot tries the candidate; return the menu as it is then."""
+    """Set the one-shot if this reboot tries the candidate; return the resulting menu."""
     candidate = armed_candidate(decision)
     if candidate is None:
         return menu
@@ -105,7 +105,7 @@ def _let_try(
 
 
 def _read_need(host: Host) -> str:
-    """Return who needs the next boot for other work; empty if nobody does."""
+    """Return what needs the next boot for other work; empty if nothing does."""
     by_firmware = read_boot_next(host)
     if isinstance(by_firmware, str) and by_firmware:
         return f"{by_firmware}, which the firmware starts first,"
@@ -113,10 +113,10 @@ def _read_need(host: Host) -> str:
 
 
 def _foretell(host: Host, menu: Menu, trial: Trial) -> None:
-    """Store which entry is to boot, if that is known.
+    """Store which entry should boot next, if that is known.
 
-    Until the trial knows what runs, what led to this boot stays: that tells whether an armed
-    candidate was started.
+    Until the trial knows what runs, the record that led to this boot stays, because it shows
+    whether an armed candidate was started.
     """
     boot = host.boot_id()
     ran = trial.running.entry if trial.running and trial.boot == boot else None
@@ -141,7 +141,7 @@ def _foretell(host: Host, menu: Menu, trial: Trial) -> None:
 def _loads(
     host: Host, menu: Menu, candidate: Choice, answer: Asked | None
 ) -> Fingerprint | Unknown:
-    """Return what the candidate's entry would load now; nothing without permission."""
+    """Return the fingerprint of what the candidate's entry loads; Unknown without permission."""
     entry = next((entry for entry in menu.entries if entry.id == candidate.entry), None)
     if entry is None:
         return Unknown(f"the boot menu has no entry «{candidate.entry}» any more")
@@ -167,9 +167,9 @@ def _perform(host: Host, loader: Loader, move: Move, candidate: Choice) -> None:
 
 
 def _take(host: Host, loader: Loader, candidate: Choice) -> None:
-    """Set the one-shot, then let the candidate wait no more. If one of them fails, it waits.
+    """Set the one-shot, then delete the waiting record. If either fails, the candidate waits.
 
-    After a power cut in between the candidate boots, and what still waits is forgotten.
+    After a power cut in between, the candidate boots, and the leftover record is discarded.
     """
     try:
         renew_marks(host)
@@ -184,7 +184,7 @@ def _take(host: Host, loader: Loader, candidate: Choice) -> None:
 def _take_back(host: Host, loader: Loader, candidate: Choice) -> None:
     """Store that the candidate waits, then delete its one-shot."""
     waiting = Waiting(entry=candidate.entry, fingerprint=candidate.boot_set.fingerprint)
-    # On a disk that takes no file it still waits, because it never had permission (`still_waits`).
+    # If this cannot be stored it still waits, because it never had permission (`still_waits`).
     service.spare(lambda: store.save(host, store.WAITING, waiting))
     loader.forget_once()
 

@@ -1,4 +1,4 @@
-"""Run when the package is removed: gives boot loader and autoremove back to the host."""
+"""Runs when the package is removed: gives the boot loader and autoremove back to the host."""
 
 import sys
 from dataclasses import replace
@@ -18,7 +18,7 @@ from trialboot.writers import aptprotection, store
 
 
 def work(host: Host) -> None:
-    """Delete our one-shot, our menu entry, our default and our configuration of apt."""
+    """Delete our one-shot, our menu entry, our default and our apt configuration."""
     try:
         _give_back(host)
         service.spare(lambda: _take_again_later(host))
@@ -30,9 +30,9 @@ def work(host: Host) -> None:
 
 
 def _take_again_later(host: Host) -> None:
-    """Record that the known-good becomes the default first, if we are installed again.
+    """Record that a reinstalled trialboot must first make the known-good the default again.
 
-    The record stays, and with it what has failed: that may be what the host boots by itself.
+    The record stays, with its failed boot sets: the host's own default may be one of them.
     """
     record = store.read_decision(host)
     if not isinstance(record, Decision) or not record.trial.pinned:
@@ -63,14 +63,14 @@ def _is_foreign_one_shot(menu: Menu | Unknown, record: Decision | Unknown | None
     trial = record.trial
     begun = (action for action in record.todo if isinstance(action, BootOnce))
     ours = {each.entry for each in (trial.candidate, trial.replaced, trial.drill, *begun) if each}
-    if isinstance(menu, Unknown):  # nor is its one-shot known
+    if isinstance(menu, Unknown):  # then its one-shot is unknown, too
         return not ours and not any(isinstance(action, ForgetOnce) for action in record.todo)
     once = once_of(menu)
     return isinstance(once, str) and once not in {KNOWN_GOOD, *ours}
 
 
 def _has_written(host: Host) -> bool:
-    """Return whether this host was ever armed: else there is nothing of ours in its loader."""
+    """Return whether this host was ever armed; if not, its loader contains nothing of ours."""
     record = store.read_decision(host)
     known = record.trial.known_good if isinstance(record, Decision) else record
     return known is not None or host.exists(KNOWN_GOOD_FILE)

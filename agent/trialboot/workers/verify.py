@@ -25,10 +25,11 @@ EBPF = f"{store.STATE}/ebpf.json"
 
 
 def work(host: Host) -> None:
-    """Store the verdict for the daemon, then what it was made from.
+    """Store the verdict for the daemon, then the data that it is based on.
 
-    A mistake in the configuration hides no loss of the network: whoever could correct it may not
-    reach this node any more. But what is not found worse is not judged.
+    A mistake in the configuration must not hide a loss of the network, because the operator may no
+    longer be able to reach this node and correct it. With a mistake, only a worse verdict is
+    stored.
     """
     learned.repair_learned(host)
     mistake = None
@@ -49,9 +50,9 @@ def work(host: Host) -> None:
 
 
 def _tell(host: Host, text: str) -> None:
-    """Log how far the verification is, and show it in the status."""
+    """Log the progress of the verification, and show it in the status."""
     say(text)
-    with suppress(OSError):  # on a full disk the journal has it
+    with suppress(OSError):  # on a full disk it is still in the journal
         write_progress(host, text)
 
 
