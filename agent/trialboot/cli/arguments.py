@@ -53,7 +53,7 @@ _PART: Final = regex(r"(\d{1,4})([dhms])", re.ASCII)
 _UNITS: Final = {"d": "days", "h": "hours", "m": "minutes", "s": "seconds"}
 
 
-def _length(text: str) -> timedelta | None:
+def _parse_duration(text: str) -> timedelta | None:
     parts = _PART.findall(text)
     if not parts or "".join(number + unit for number, unit in parts) != text:
         return None
@@ -62,7 +62,7 @@ def _length(text: str) -> timedelta | None:
 
 def seconds(text: str) -> float:
     """Parse a duration, such as 1h30m."""
-    length = _length(text)
+    length = _parse_duration(text)
     if length is None:
         raise ArgumentTypeError(f"{text} is no length of time: 2d, 1h30m or 90s is one")
     return length.total_seconds()
@@ -72,7 +72,7 @@ def end(text: str) -> timedelta | datetime | None:
     """Parse the end of a hold: a duration or a local time. Return None for an empty text."""
     if not text:
         return None
-    if length := _length(text):
+    if length := _parse_duration(text):
         return length
     try:
         return datetime.fromisoformat(text.replace("Z", "+00:00"))

@@ -72,7 +72,7 @@ def arm(host: Host, *, accepted: str | None) -> int:
     """Set the mode to armed. Raises `LoaderError` if this host could not undo a trial."""
     _require_root()
     # Parse the files with the new mode, so that an invalid old mode does not matter.
-    files = _armed(_read_open_files(host), None)
+    files = _armed(_read_accessible_files(host), None)
     examined = examine(host)
     diagnosis = diagnose(examined)
     against = against_arming(diagnosis)
@@ -123,7 +123,7 @@ def disarm(host: Host) -> int:
     _require_root()
     _write_observe(host)
     try:
-        _have_mode_read(host)
+        _reload_or_start_daemon(host)
     except HostError as error:
         why = why_no_answer(host, error)
         raise HostError(
@@ -151,7 +151,7 @@ def _require_root() -> None:
         raise HostError(FOR_ROOT)
 
 
-def _read_open_files(host: Host) -> dict[str, bytes]:
+def _read_accessible_files(host: Host) -> dict[str, bytes]:
     """Return the configuration files. Raises `ConfigError` if the daemon cannot read one."""
     files = read_files(host)
     for path in files:
@@ -169,7 +169,7 @@ def _write_observe(host: Host) -> None:
         _write_file(host, DISARMED, _OVERRIDE)
 
 
-def _have_mode_read(host: Host) -> None:
+def _reload_or_start_daemon(host: Host) -> None:
     """Reload the daemon, or start it if it is not running. Raises `HostError`."""
     try:
         host.call(*MANAGER, "Reload")

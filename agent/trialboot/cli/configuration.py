@@ -89,12 +89,12 @@ def why_closed(host: Host, path: str) -> str:
     real = host.path(path).resolve()
     if any(real.is_relative_to(host.path(folder)) for folder in _HIDDEN):
         return f"the services cannot see {real!s}: move it to /etc"
-    if real.exists() and not _is_open(real.stat()):
+    if real.exists() and not _is_readable_by_daemon(real.stat()):
         return "trialbootd may not read this file: chown root it"
     return ""
 
 
-def _is_open(status: os.stat_result) -> bool:
+def _is_readable_by_daemon(status: os.stat_result) -> bool:
     """Return whether root may read a file without capabilities, as the daemon has to."""
     if status.st_uid == 0:
         return bool(status.st_mode & stat.S_IRUSR)

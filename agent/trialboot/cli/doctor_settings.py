@@ -41,7 +41,7 @@ def write(host: Host, setting: DoctorSetting) -> int:
     match setting:
         case DoctorSetting.PANIC:
             grub = _grub(host)
-            if not _against_panic(host):
+            if not _panic_problems(host):
                 log("panic= is on the next command line already: nothing to do")
                 return 0
             _set_panic(host, grub)
@@ -78,7 +78,7 @@ def _set_panic(host: Host, grub: Grub) -> None:
     dropins.put(host, DoctorSetting.PANIC)
     try:
         grub.refresh()
-        if against := _against_panic(host):
+        if against := _panic_problems(host):
             raise LoaderError(f"{against[0]}; another file sets GRUB_CMDLINE_LINUX after ours")
     except TrialbootError:
         dropins.remove(host, DoctorSetting.PANIC)
@@ -98,7 +98,7 @@ def _grub(host: Host) -> Grub:
     )
 
 
-def _against_panic(host: Host) -> tuple[str, ...]:
+def _panic_problems(host: Host) -> tuple[str, ...]:
     menu = read_menu(host)
     wanted = menu if isinstance(menu, Unknown) else wanted_entry(menu)
     line = wanted if isinstance(wanted, Unknown) else wanted.entry.arguments

@@ -26,7 +26,7 @@ _ENDS: Final = {
     Failure.HANG: "hangs until the watchdog resets it",
     Failure.NETWORK: "loses its network until the verdict",
 }
-_LEAST: Final = 60.0
+_DEFAULT_BOOT_SECONDS: Final = 60.0
 """Seconds that a boot of this host is assumed to take if its duration is unknown."""
 
 
@@ -36,7 +36,7 @@ def drill(host: Host, *, failure: str, yes: bool, call_off: bool) -> int:
         return _call_off(host)
     kind = Failure(failure)
     state = statefile.read_state(host)
-    if against := _against(host, kind, state):
+    if against := _why_no_drill(host, kind, state):
         raise HostError(f"no drill is made: {against}")
     refuse_early(host, "drill", failure)
     _announce(host, kind, state)
@@ -64,7 +64,7 @@ def _call_off(host: Host) -> int:
     return 0
 
 
-def _against(host: Host, failure: Failure, state: Mapping[str, Any]) -> str:
+def _why_no_drill(host: Host, failure: Failure, state: Mapping[str, Any]) -> str:
     """Return why a drill is not possible now; the daemon may have further reasons."""
     if state["mode"] != "armed":
         return "this host is not armed: nothing would bring it back (trialboot arm)"
@@ -85,7 +85,7 @@ def _against(host: Host, failure: Failure, state: Mapping[str, Any]) -> str:
 def _announce(host: Host, failure: Failure, state: Mapping[str, Any]) -> None:
     """Print what will happen, and for how long the node is away."""
     good = state["known_good"]["release"]
-    seconds = 2 * (state["boot_duration_seconds"] or _LEAST)
+    seconds = 2 * (state["boot_duration_seconds"] or _DEFAULT_BOOT_SECONDS)
     if failure is Failure.NETWORK:
         seconds += read_config(host).verify.deadline_seconds
     log(

@@ -17,8 +17,8 @@ def fleet(host: Host, *, as_json: bool) -> int:
     if as_json:
         keys = ("phase", "known_good", "candidate")
         held_back = (state["next"] or {}).get("held_back", "")
-        told = {key: state[key] for key in keys}
-        print_json({**told, "held_back": held_back, "fleet": answer})
+        summary = {key: state[key] for key in keys}
+        print_json({**summary, "held_back": held_back, "fleet": answer})
         return 0
     lines, server = statefile.age_lines(host, state), ""
     if not answer:

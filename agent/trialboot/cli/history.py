@@ -88,7 +88,7 @@ def history_lines(boots: History, now: datetime, width: int) -> list[str]:
     """Return a line for each boot, the newest first, then how long they took by kernel."""
     if not boots:
         return [EMPTY]
-    digits = _digits(boots)
+    digits = _unique_id_length(boots)
     head = ("started UTC", "boot", "kernel", "took", "trial", "end", "why")
     rows = [head, *(_row(past, now, digits, width) for past in reversed(boots))]
     widths = [max(len(row[column]) for row in rows) for column in range(len(head) - 1)]
@@ -116,11 +116,11 @@ def _row(past: PastBoot, now: datetime, digits: int, width: int) -> tuple[str, .
         _minutes(past.seconds).rjust(len("took")),
         "trial" if past.trial else "",
         read_as(past.end),
-        _first_words(past),
+        _first_reason(past),
     )
 
 
-def _digits(boots: History) -> int:
+def _unique_id_length(boots: History) -> int:
     ids = {past.boot for past in boots}
     lengths = range(DIGITS, max(map(len, ids)) + 1)
     return next((n for n in lengths if len({each[:n] for each in ids}) == len(ids)), DIGITS)
@@ -148,7 +148,7 @@ def _cut(text: str, width: int) -> str:
     return f"{words} …" if words.strip() and rest else f"{text[: width - 1]}…"
 
 
-def _first_words(past: PastBoot) -> str:
+def _first_reason(past: PastBoot) -> str:
     """Return the first reason for the end of a boot, or for what was wrong in it before."""
     if past.why:
         return past.why.removeprefix(f"{past.release} ")

@@ -26,7 +26,7 @@ _PAUSE: Final = 0.1
 def read_seen_state(host: Host) -> dict[str, Any]:
     """Return the state after a poll of the Node object and the board, if that is possible."""
     read = partial(statefile.read_state, host)
-    _read_after_look(host, "LookAtNode", read, _node_seen_at)
+    _read_after_poll(host, "LookAtNode", read, _node_seen_at)
     return with_fleet(host, read)
 
 
@@ -37,10 +37,10 @@ def read_latest_state(host: Host) -> dict[str, Any]:
 
 def with_fleet(host: Host, read: Callable[[], dict[str, Any]]) -> dict[str, Any]:
     """Return the state with the fleet's current answer for a waiting candidate."""
-    return _read_after_look(host, "LookAtBoard", read, _fleet_asked_at)
+    return _read_after_poll(host, "LookAtBoard", read, _fleet_asked_at)
 
 
-def _read_after_look(
+def _read_after_poll(
     host: Host,
     method: str,
     read: Callable[[], dict[str, Any]],
@@ -83,14 +83,14 @@ def _read_after_snapshot(host: Host) -> dict[str, Any]:
 
     It does not wait for a package run to end, because one of the run's hooks may be the caller.
     """
-    until, is_told = host.monotonic() + SNAPSHOT_PATIENCE, False
+    until, is_announced = host.monotonic() + SNAPSHOT_PATIENCE, False
     while True:
         state = statefile.read_state(host)
         outlook = state["next"]  # none while the daemon has just started
         is_awaited = not outlook or outlook.get("outdated") == NOT_LOOKED_AT
         if not is_awaited or host.monotonic() >= until or is_daemon_away(host):
             return state
-        if not is_told:
+        if not is_announced:
             log("waiting: the next boot is being looked at")
-        is_told = True
+        is_announced = True
         host.sleep(_PAUSE)

@@ -34,15 +34,14 @@ def may_reboot(host: Host, *, as_json: bool, wait: float) -> int:
 
 def _ask(host: Host) -> dict[str, Any]:
     """Return the daemon's state, with the fleet's current answer if a candidate waits."""
-    return with_fleet(host, lambda: _call(host))
+    return with_fleet(host, lambda: _read_status(host))
 
 
-def _call(host: Host) -> dict[str, Any]:
+def _read_status(host: Host) -> dict[str, Any]:
     try:
         state: dict[str, Any] = json.loads(call_daemon(host, "Status"))
     except HostError as error:
-        why = "whether a reboot is safe is not known"
-        raise HostError(f"{why}: {error}") from error
+        raise HostError(f"whether a reboot is safe is not known: {error}") from error
     return state
 
 
@@ -51,7 +50,7 @@ def _wait_for_yes(host: Host, seconds: float) -> dict[str, Any]:
 
     It also keeps asking if the daemon does not answer, because that happens during an upgrade.
     """
-    end, told = host.monotonic() + seconds, ""
+    end, last_why = host.monotonic() + seconds, ""
     while True:
         left = end - host.monotonic()
         try:
@@ -64,7 +63,7 @@ def _wait_for_yes(host: Host, seconds: float) -> dict[str, Any]:
             if left <= 0 or state["may_reboot"]["answer"]:
                 return state
             why = "; ".join(state["may_reboot"]["reasons"])
-        if why != told:
+        if why != last_why:
             log(f"waiting: {why}")
-        told = why
+        last_why = why
         host.sleep(min(PAUSE, left))

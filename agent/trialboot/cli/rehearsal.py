@@ -27,8 +27,7 @@ def rehearse(host: Host, *, as_json: bool) -> int:
     if not guest.qemu:
         raise HostError("nothing can be rehearsed on this architecture yet")
     if not has_qemu(host):
-        why = f"{guest.qemu} is not installed: on Debian, apt install {guest.package}"
-        raise HostError(why)
+        raise HostError(f"{guest.qemu} is not installed: on Debian, apt install {guest.package}")
     if why := _why_too_early(host):
         raise HostError(f"nothing was rehearsed: {why}")
     before = store.load(host, RECORD, Rehearsal)

@@ -50,8 +50,8 @@ def hold(host: Host, *, reason: str, until: timedelta | datetime | None, yes: bo
     """Ask the daemon to try no change until `release`, or until a time."""
     end = end_of(host, until) if until else ""
     ends = f"until {end}" if end else "until «trialboot release»"
-    will = f"No change will be tried on this host {ends}; it boots what it boots now."
-    _carry_out(host, "hold", reason, end, will=will, yes=yes)
+    announcement = f"No change will be tried on this host {ends}; it boots what it boots now."
+    _carry_out(host, "hold", reason, end, announcement=announcement, yes=yes)
     log(f"held {ends}; «trialboot next» shows what the next boot does")
     return 0
 
@@ -69,8 +69,8 @@ def end_of(host: Host, end: timedelta | datetime) -> str:
 
 def release(host: Host, *, yes: bool) -> int:
     """Ask the daemon to try changes again."""
-    will = "Changes will be tried again: the next boot may be a trial."
-    _carry_out(host, "release", will=will, yes=yes)
+    announcement = "Changes will be tried again: the next boot may be a trial."
+    _carry_out(host, "release", announcement=announcement, yes=yes)
     log("released; «trialboot next» shows what the next boot does")
     return 0
 
@@ -83,8 +83,8 @@ def go_alone(host: Host, *, reason: str, yes: bool) -> int:
     new = _release(state["candidate"])
     held_back = (state["next"] or {}).get("held_back")
     although = f", although {held_back}" if held_back else ""
-    will = f"The next reboot will try {new} on this host{although}."
-    _carry_out(host, "go-alone", reason, will=will, yes=yes)
+    announcement = f"The next reboot will try {new} on this host{although}."
+    _carry_out(host, "go-alone", reason, announcement=announcement, yes=yes)
     log(f"the next reboot tries {new}; «trialboot why» shows how it went")
     return 0
 
@@ -96,8 +96,8 @@ def roll_back(host: Host, *, reason: str, yes: bool) -> int:
     # An older version's state file has no `previous`. The daemon knows whether there is one.
     before = state.get("known_good" if state["phase"] == Phase.TRIAL else "previous")
     target = _release(before) if before else "the boot set before it"
-    will = f"{running} will count as failed, and this host reboots into {target} now."
-    _carry_out(host, "roll-back", reason, will=will, yes=yes)
+    announcement = f"{running} will count as failed, and this host reboots into {target} now."
+    _carry_out(host, "roll-back", reason, announcement=announcement, yes=yes)
     log(f"going back to {target}; «trialboot why» shows the story after the reboot")
     return 0
 
@@ -107,18 +107,18 @@ def bless(host: Host, *, reason: str, yes: bool) -> int:
     state = statefile.read_state(host)
     running, verdict = _release(state["running"]), state["verdict"]
     judged = f"its verdict is {verdict['outcome']}" if verdict else "it has no verdict yet"
-    will = f"{running} will be the known-good on your word; {judged}."
-    _carry_out(host, "bless", reason, will=will, yes=yes)
+    announcement = f"{running} will be the known-good on your word; {judged}."
+    _carry_out(host, "bless", reason, announcement=announcement, yes=yes)
     log(f"{running} is made the known-good; «trialboot status» shows when it is kept")
     return 0
 
 
-def _carry_out(host: Host, command: str, *words: str, will: str, yes: bool) -> None:
+def _carry_out(host: Host, command: str, *arguments: str, announcement: str, yes: bool) -> None:
     """Ask the daemon to carry out a command, once the operator agrees to what it will do."""
-    refuse_early(host, command, *words)
-    log(will)
+    refuse_early(host, command, *arguments)
+    log(announcement)
     confirm(yes=yes)
-    call_daemon(host, command.title().replace("-", ""), *words)  # «go-alone» becomes GoAlone
+    call_daemon(host, command.title().replace("-", ""), *arguments)  # «go-alone» becomes GoAlone
 
 
 def _release(boot_set: Mapping[str, Any] | None) -> str:

@@ -16,6 +16,7 @@ from trialboot.core.verify.contract import (
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_idle
 
+NO_PERMISSION: Final = os.strerror(errno.EACCES)
 _ANSWERS: Final = {
     CheckAnswer.PASS: "pass",
     CheckAnswer.FAIL: "FAIL",
@@ -34,9 +35,6 @@ def verdict_lines(verdict: Verdict) -> list[str]:
         *(f"  evidence: {line}" for line in verdict.evidence),
         *(f"  note: {note}" for note in verdict.notes if note not in noted),
     ]
-
-
-NO_PERMISSION: Final = os.strerror(errno.EACCES)
 
 
 def _check_lines(check: Check) -> Iterable[str]:

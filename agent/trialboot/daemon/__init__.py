@@ -24,23 +24,23 @@ from trialboot.host.door import call_bus
 def main() -> int:
     """Run the daemon; with arguments, only print the help, the version or a usage error."""
     if len(sys.argv) > 1:
-        return _answer(sys.argv[1:])
+        return _handle_arguments(sys.argv[1:])
     from trialboot.daemon.process import main as run  # noqa: PLC0415  only the daemon needs the bus
 
     code = run()
     if code == ConfigError.exit_code:
-        _forget_this_start()
+        _reset_start_limit()
     return code
 
 
-def _forget_this_start() -> None:
+def _reset_start_limit() -> None:
     """Reset the start limit, so that the daemon can start as soon as the mistake is corrected."""
     systemd = ("org.freedesktop.systemd1", "/org/freedesktop/systemd1")
     with suppress(HostError):
         call_bus(*systemd, f"{systemd[0]}.Manager", "ResetFailedUnit", "trialbootd.service")
 
 
-def _answer(words: list[str]) -> int:
+def _handle_arguments(arguments: list[str]) -> int:
     """Print the help or the version. Any other argument is a usage error, and exits with 2."""
     from argparse import ArgumentParser  # noqa: PLC0415  the daemon does not need it
 
@@ -52,5 +52,5 @@ def _answer(words: list[str]) -> int:
         "systemctl start trialbootd starts it, and trialboot speaks with it.",
     )
     parser.add_argument("--version", action="version", version=f"trialbootd {__version__}")
-    parser.parse_args(words)
+    parser.parse_args(arguments)
     return 0

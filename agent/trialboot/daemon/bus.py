@@ -23,7 +23,7 @@ PATH: Final = "/org/trialboot1"
 INTERFACE: Final = "org.trialboot1.Manager"
 _GLIB: Final = "libglib-2.0.so.0"  # by soname: ctypes' library search would start programs
 _LOGIND: Final = "org.freedesktop.login1"
-_LEAVING: Final = ("shutdown.target", "rescue.target", "emergency.target")
+_END_TARGETS: Final = ("shutdown.target", "rescue.target", "emergency.target")
 _ACTIVE_STATE, _JOB_TYPE, _JOB_PATH, _UP = 3, 8, 9, ("active", "activating", "reloading")
 """Indexes into a unit as ListUnitsByNames returns it (org.freedesktop.systemd1(5)), and states."""
 
@@ -143,10 +143,10 @@ class Manager(dbus.service.Object):
                 "only root may", name="org.freedesktop.DBus.Error.AccessDenied"
             )
 
-    def _request_as_root(self, request: str, sender: str | None, *words: str) -> None:
+    def _request_as_root(self, request: str, sender: str | None, *arguments: str) -> None:
         self._refuse_others(sender)
         try:
-            self._request((request, *map(str, words)))
+            self._request((request, *map(str, arguments)))
         except TrialbootError as error:
             raise dbus.exceptions.DBusException(
                 one_line(str(error)), name=f"{NAME}.Error"
@@ -189,7 +189,7 @@ class Bus:
     def watch_jobs(self, done: JobDone) -> None:
         """Call `done` whenever a systemd job ends."""
         call_bus(*MANAGER, "Subscribe")
-        self._hear(
+        self._subscribe(
             SYSTEMD,
             "JobRemoved",
             lambda _id, job, unit, result: done(str(job), str(unit), str(result)),
@@ -197,18 +197,18 @@ class Bus:
 
     def watch_startup(self, finished: Callable[[], None]) -> None:
         """Call `finished` when the system has started. Needs the subscription of `watch_jobs`."""
-        self._hear(SYSTEMD, "StartupFinished", lambda *_times: finished())
+        self._subscribe(SYSTEMD, "StartupFinished", lambda *_times: finished())
 
     def watch_shutdown(self, ordered: Callable[[], None], called_off: Callable[[], None]) -> None:
         """Call `ordered` when a shutdown is ordered, and `called_off` when it is cancelled.
 
         Services keep running while a program delays the shutdown, as the kubelet does to end pods.
         """
-        self._hear(
+        self._subscribe(
             _LOGIND, "PrepareForShutdown", lambda begins: ordered() if begins else called_off()
         )
 
-    def _hear(self, service: str, signal: str, call: Callable[..., None]) -> None:
+    def _subscribe(self, service: str, signal: str, call: Callable[..., None]) -> None:
         self.connection.add_signal_receiver(
             call,
             signal_name=signal,
@@ -252,7 +252,7 @@ class Bus:
         `starting` while any boot job is left, including the cancelled one (`manager_state`,
         systemd's src/core/manager.c). Raises `HostError` if systemd or logind does not answer.
         """
-        units = call_bus(*MANAGER, "ListUnitsByNames", dbus.Array(_LEAVING, signature="s"))
+        units = call_bus(*MANAGER, "ListUnitsByNames", dbus.Array(_END_TARGETS, signature="s"))
         if any(str(unit[_ACTIVE_STATE]) in _UP or unit[_JOB_TYPE] == "start" for unit in units):
             return True
         return bool(_property(_LOGIND, "PreparingForShutdown"))

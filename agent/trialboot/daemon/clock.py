@@ -45,9 +45,9 @@ class UnknownTime:
     def seconds(self) -> float:
         """Return the seconds counted so far. The first call starts the count."""
         self._since = self._since or self._host.monotonic()
-        here = self._host.monotonic() - self._since
+        in_process = self._host.monotonic() - self._since
         if not self._clock.is_right():
-            return here
+            return in_process
         since = store.load(self._host, store.UNKNOWN_SINCE, str)
         try:
             began = datetime.fromisoformat(str(since).replace("Z", "+00:00"))
@@ -55,10 +55,10 @@ class UnknownTime:
         except (ValueError, TypeError):  # the record is missing or damaged
             passed = -1.0
         if passed < 0:  # or it was stored by a clock that was ahead
-            began = self._host.now() - timedelta(seconds=here)
+            began = self._host.now() - timedelta(seconds=in_process)
             with suppress(StoreError):  # on a full disk the next process counts from zero
                 store.save(self._host, store.UNKNOWN_SINCE, timestamp_of(began))
-        return max(here, passed)
+        return max(in_process, passed)
 
     def end(self) -> None:
         """Stop counting, because the wanted boot set is known again."""

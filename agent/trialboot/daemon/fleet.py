@@ -97,8 +97,8 @@ class FleetLooks:
         if wait is None:
             self._loop.cancel("fleet")
         else:
-            least = self._not_before - self._host.monotonic()
-            self._loop.set_timer("fleet", max(wait, least))
+            earliest = self._not_before - self._host.monotonic()
+            self._loop.set_timer("fleet", max(wait, earliest))
 
     def _until_next(self) -> float | None:
         """Return the seconds until the worker has something to do; None: only after a change.
@@ -138,8 +138,8 @@ class FleetLooks:
     def is_member(self) -> bool:
         """Whether this node uses a rollout board. A FleetLock server is only asked at shutdown."""
         config = self._config
-        is_looking = config.node.enabled and not config.fleet.lock
-        return is_looking and store.load_membership(self._host).seen
+        uses_board = config.node.enabled and not config.fleet.lock
+        return uses_board and store.load_membership(self._host).seen
 
     def _set_flag(self) -> None:
         """Raise the reboot-required flag while it is this node's turn and nobody else does."""

@@ -64,6 +64,6 @@ class Historian:
             outlook=outlook,
             away=away,
         )
-        renewed = remember(history, trial, now)
-        if renewed != history:
-            store.save(self._host, HISTORY, renewed)
+        updated = remember(history, trial, now)
+        if updated != history:
+            store.save(self._host, HISTORY, updated)

@@ -107,7 +107,7 @@ class NodeObject:
             self._pause = min(2 * self._pause, self._longest_pause())
         else:
             self._pause = FIRST_PAUSE
-            self._loop.set_timer("node", self._until_next_look())
+            self._loop.set_timer("node", self._until_next_check())
         self._publisher.write()
 
     def _longest_pause(self) -> float:
@@ -118,7 +118,7 @@ class NodeObject:
         is_urgent = self._wants_cordon and self._host.uptime() < AFTER_BOOT
         return FIRST_PAUSE if is_urgent else LONGEST_PAUSE
 
-    def _until_next_look(self) -> float:
+    def _until_next_check(self) -> float:
         if self._wants_cordon:
             return SOON  # somebody may drain the node, especially if it waits for an operator
         seen = store.load_delivered(self._host)

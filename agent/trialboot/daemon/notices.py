@@ -20,7 +20,7 @@ BEFORE_REBOOT: Final = 10.0
 """Seconds that a rollback waits for the programs."""
 FIRST_PAUSE, LONGEST_PAUSE = 60.0, 14400.0
 """Seconds between two attempts to deliver: at first, and at most."""
-_LONGER: Final = 4
+_BACKOFF_FACTOR: Final = 4
 KNOWN: Final = f"{store.STATE}/notified.json"
 """The state at the last event, so that a decision just before a power cut is reported after it."""
 
@@ -93,7 +93,7 @@ class Notices:
             self._publisher.add_worker_trouble("notify", result, None)
         if notices.is_any_waiting(self._host):
             self._loop.set_timer("notify", self._pause)
-            self._pause = min(_LONGER * self._pause, LONGEST_PAUSE)
+            self._pause = min(_BACKOFF_FACTOR * self._pause, LONGEST_PAUSE)
         self._publisher.write()
 
     def hurry(self) -> None:

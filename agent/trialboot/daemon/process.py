@@ -103,7 +103,7 @@ class Daemon:
         self._bus.own_name()
         self._jobs.watch()
         self._bus.watch_startup(self._verifications.end_first_delay)
-        self._bus.watch_shutdown(self._note_order, self._forget_order)
+        self._bus.watch_shutdown(self._store_shutdown_time, self._forget_shutdown_time)
         # A request only sets a timer, because it can arrive in the middle of a decision, while the
         # pin worker runs.
         self._manager = Manager(
@@ -120,12 +120,12 @@ class Daemon:
         self._snapshots.watch()
         self._loop.set_timer("watchdog", WATCHDOG)
 
-    def _note_order(self) -> None:
+    def _store_shutdown_time(self) -> None:
         """Store when a shutdown was ordered: from then on no pod is scheduled to this node."""
         with suppress(StoreError):
             store.save(self._host, store.ORDERED, self._host.uptime())
 
-    def _forget_order(self) -> None:
+    def _forget_shutdown_time(self) -> None:
         with suppress(StoreError):
             store.remove(self._host, store.ORDERED)
 
@@ -150,8 +150,8 @@ class Daemon:
             "fleet": self._fleet.start,
             "rehearse": self._rehearsals.begin,
             "finish": self._runner.finish,
-            "requests": self._follow_requests,
-            "again": self._do_again,
+            "requests": self._pass_on_requests,
+            "again": self._retry_failed,
             "reload": self._reload,
             "render": self._render,
         }
@@ -175,7 +175,7 @@ class Daemon:
             self._failed.pop(name, None)
             self._publisher.clear_trouble(source)
 
-    def _do_again(self) -> None:
+    def _retry_failed(self) -> None:
         for name, action in tuple(self._failed.items()):
             self._do(name, action)
 
@@ -265,7 +265,7 @@ class Daemon:
             return str(error)
         return self._runner.why_not(event) if event else ""
 
-    def _follow_requests(self) -> None:
+    def _pass_on_requests(self) -> None:
         """Pass the operator's events on to the trial; retry later those that have to wait."""
         while self._requested and self._runner.advance(self._requested[0]):
             self._requested.pop(0)

@@ -16,21 +16,21 @@ Request = tuple[str, ...]
 """The name of a request, and its arguments as they came over the bus."""
 
 _EVENTS: Final[Mapping[str, Callable[[Timestamp, BootId, Request], Event]]] = {
-    "retry": lambda at, _boot, _words: events.Retried(at=at),
-    "allow": lambda at, _boot, _words: events.Allowed(at=at),
-    "hold": lambda at, _boot, words: events.Held(at=at, why=words[0], until=_moment(words[1])),
-    "release": lambda at, _boot, _words: events.Released(at=at),
-    "go-alone": lambda at, _boot, words: events.GoesAlone(at=at, why=words[0]),
-    "roll-back": lambda at, boot, words: events.RolledBack(at=at, boot=boot, why=words[0]),
-    "drill": lambda at, boot, words: events.DrillWanted(
-        at=at, boot=boot, failure=_failure(words[0])
+    "retry": lambda at, _boot, _args: events.Retried(at=at),
+    "allow": lambda at, _boot, _args: events.Allowed(at=at),
+    "hold": lambda at, _boot, args: events.Held(at=at, why=args[0], until=_parse_time(args[1])),
+    "release": lambda at, _boot, _args: events.Released(at=at),
+    "go-alone": lambda at, _boot, args: events.GoesAlone(at=at, why=args[0]),
+    "roll-back": lambda at, boot, args: events.RolledBack(at=at, boot=boot, why=args[0]),
+    "drill": lambda at, boot, args: events.DrillWanted(
+        at=at, boot=boot, failure=_parse_failure(args[0])
     ),
-    "call-off-drill": lambda at, _boot, words: events.DrillCalledOff(at=at, why=words[0]),
-    "bless": lambda at, boot, words: events.Blessed(at=at, boot=boot, why=words[0]),
+    "call-off-drill": lambda at, _boot, args: events.DrillCalledOff(at=at, why=args[0]),
+    "bless": lambda at, boot, args: events.Blessed(at=at, boot=boot, why=args[0]),
 }
 
 
-def _failure(text: str) -> Failure:
+def _parse_failure(text: str) -> Failure:
     """Parse the name of a drill's failure. Raises `HostError`."""
     try:
         return Failure(text)
@@ -38,7 +38,7 @@ def _failure(text: str) -> Failure:
         raise HostError(f"«{text}» is no drill: {' and '.join(Failure)} are") from error
 
 
-def _moment(text: str) -> Timestamp:
+def _parse_time(text: str) -> Timestamp:
     """Parse a time into a `Timestamp`; an empty text stays empty. Raises `HostError`."""
     if not text:
         return NEVER
@@ -54,6 +54,6 @@ def event_of(request: Request, at: Timestamp, boot: BootId) -> Event | None:
 
     Raises `HostError` if an argument cannot be understood.
     """
-    name, *words = map(typed, request)
+    name, *args = map(typed, request)
     make = _EVENTS.get(name)
-    return make(at, boot, tuple(words)) if make else None
+    return make(at, boot, tuple(args)) if make else None

@@ -24,14 +24,14 @@ class CurrentConfig:
         """
         self._host = host
         self._publisher = publisher
-        self._names_mode = True
+        self._has_mode = True
         try:
             self.config = read_config(host)
         except ConfigError as error:
             mode, is_mistake = read_mode(host), not isinstance(error.__cause__, OSError)
             if is_mistake and mode is not Mode.OBSERVE and not _is_pinned(host):
                 raise
-            self._names_mode = isinstance(mode, Mode)
+            self._has_mode = isinstance(mode, Mode)
             in_force = mode if isinstance(mode, Mode) else Mode.OBSERVE
             self.config = replace(read_right_part(host), mode=in_force)
 
@@ -41,20 +41,20 @@ class CurrentConfig:
         Observe mode takes effect despite a mistake, so that the host can always be disarmed.
         Return False if a file cannot be read now.
         """
-        mode, is_given = read_mode(self._host), True
+        mode, is_readable = read_mode(self._host), True
         try:
             self.config = read_config(self._host)
             self._publisher.clear_trouble("configuration")
         except ConfigError as error:
             self._publisher.set_trouble("configuration", str(error))
-            is_given = not isinstance(error.__cause__, OSError)
+            is_readable = not isinstance(error.__cause__, OSError)
             if mode is not Mode.OBSERVE:
-                return is_given
+                return is_readable
             self.config = replace(self.config, mode=Mode.OBSERVE)
-        self._names_mode = not isinstance(mode, Unknown)
+        self._has_mode = not isinstance(mode, Unknown)
         why = f'{PATH} has no mode: this host stays armed; write mode = "armed" or "observe"'
         self._publisher.set_trouble("mode", why if self._has_lost_mode(trial) else "")
-        return is_given
+        return is_readable
 
     def mode(self, trial: Trial, outlook: Outlook | None) -> Mode:
         """Return the configured mode, but observe if trialboot can only read this boot loader.
@@ -66,7 +66,7 @@ class CurrentConfig:
         return Mode.ARMED if self._has_lost_mode(trial) else self.config.mode
 
     def _has_lost_mode(self, trial: Trial) -> bool:
-        return trial.pinned and not self._names_mode
+        return trial.pinned and not self._has_mode
 
 
 def _is_pinned(host: Host) -> bool:

@@ -31,12 +31,11 @@ QUIET_AFTER_PACKAGES: Final = 5.0
 """Seconds without a change before a snapshot: package managers often work in many cycles."""
 CHECK_OPEN_RUN: Final = 30.0
 """Seconds between two checks whether a package run without an end note is still alive."""
-_RENAMED: Final = IN_MOVED_TO
 _WRITTEN: Final = IN_CLOSE_WRITE | IN_CREATE | IN_DELETE | IN_MOVED_FROM | IN_MOVED_TO
 _VENDORS: Final = ("BOOT", "debian", "ubuntu", "fedora", "redhat", "opensuse")
 WATCHED: Final = {
     # The databases of dpkg and rpm, for tools that run none of our hooks. dpkg renames its file.
-    "/var/lib/dpkg": _RENAMED,
+    "/var/lib/dpkg": IN_MOVED_TO,
     "/var/lib/rpm": IN_CLOSE_WRITE,
     "/usr/lib/sysimage/rpm": IN_CLOSE_WRITE,
     # Everything that boot loaders read.

@@ -198,7 +198,7 @@ class TrialRunner:
             self._unknown.end()
             self._loop.cancel("unknown")
             if self.mode is Mode.ARMED:
-                self._forget_failed_return()  # the wanted boot set can be tried again
+                self._clear_give_back_failure()  # the wanted boot set can be tried again
             return
         left = UNKNOWN_AT_MOST - self._unknown.seconds()
         if left > 0:
@@ -218,7 +218,7 @@ class TrialRunner:
         if seconds is not None:
             self._loop.set_timer("hold-end", seconds)
 
-    def _forget_failed_return(self) -> None:
+    def _clear_give_back_failure(self) -> None:
         self._publisher.clear_trouble("boot loader")
         self._loop.cancel("give-back")
 
@@ -241,7 +241,7 @@ class TrialRunner:
                 return False  # `finish` tries again, and a new snapshot follows
             event = possible
         is_done = self._perform(event)
-        self._publish_move(before)
+        self._publish_change(before)
         return is_done or self.decision != before
 
     @property
@@ -259,7 +259,7 @@ class TrialRunner:
         if self._perform(None):
             self._armed_late = self.decision.trial.phase is Phase.ARMED
             self._snapshots.request()
-        self._publish_move(before)
+        self._publish_change(before)
 
     def _perform(self, event: Event | None) -> bool:
         """Perform what an event changes or, without an event, the rest of the last decision.
@@ -308,10 +308,9 @@ class TrialRunner:
         return False
 
     def _decide(self, event: Event) -> None:
-        trial = self.decision.trial
-        self.decision = performing.advance(trial, event, self._policy, self)
+        self.decision = performing.advance(self.decision.trial, event, self._policy, self)
 
-    def _publish_move(self, before: Decision) -> None:
+    def _publish_change(self, before: Decision) -> None:
         trial = self.decision.trial
         self._historian.record(trial, self.outlook)
         if before.trial.phase is not trial.phase:
@@ -348,7 +347,7 @@ class TrialRunner:
         with self._snapshots.ignoring_files():
             error = _run_pin_worker(self._host, self._jobs)
         if error is None:
-            self._forget_failed_return()
+            self._clear_give_back_failure()
             if BootOnce in kinds:
                 power.go_through_boot_loader(self._host)
             return

@@ -151,10 +151,10 @@ def short_line(state: Mapping[str, Any]) -> str:
     running, verdict = state["running"], state["verdict"]
     release = running["release"] if running else "what runs is not known"
     judged = verdict["outcome"] if verdict else "no verdict yet"
-    return "; ".join((f"{read_as(state['phase'])}: {release}, {judged}", *_more(state)))
+    return "; ".join((f"{read_as(state['phase'])}: {release}, {judged}", *_other_facts(state)))
 
 
-def _more(state: Mapping[str, Any]) -> Iterator[str]:
+def _other_facts(state: Mapping[str, Any]) -> Iterator[str]:
     if state["mode"] == "observe":
         yield "only observed"
     if state["phase"] == Phase.ARMED:

@@ -39,9 +39,9 @@ def fleet_lines(state: Mapping[str, Any], age: str) -> list[str]:
         return [next_boot(state) if waits else "The fleet has not been asked in this boot."]
     parts = ", ".join(map(shown_part, fleet["changes"]))
     if state["phase"] != Phase.ARMED:
-        last = [f"Tried here last: {parts}", *_said_lines(fleet)] if parts else []
+        last = [f"Tried here last: {parts}", *_entry_lines(fleet)] if parts else []
         return ["No change waits here.", *last, f"Asked {age} ago."]
-    lines = [parts, *_said_lines(fleet)] if parts else []
+    lines = [parts, *_entry_lines(fleet)] if parts else []
     whose = ":" if fleet["answer"] == Answer.GO else ", by the operator's word, although"
     reboot = next_boot(state) if waits else f"A reboot tries it{whose} {fleet['why']}."
     for entry in fleet["entries"][:MOST_LINES]:  # its reason is already on its own line
@@ -65,7 +65,7 @@ def shown_part(part: str) -> str:
     return " ".join(part.split(" ")[:2]) if part.startswith(_WITH_DIGEST) else part
 
 
-def _said_lines(fleet: Mapping[str, Any]) -> Iterator[str]:
+def _entry_lines(fleet: Mapping[str, Any]) -> Iterator[str]:
     """Yield a line for each node's entry, the worst first, and a count of those not listed."""
     listed = fleet["entries"][:MOST_LINES]
     if not listed and fleet["answer"] != Answer.AWAY:

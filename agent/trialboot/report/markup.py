@@ -10,19 +10,19 @@ Element: TypeAlias = ET.Element
 
 def element(kind: str, /, *inside: Element | str, **attributes: str) -> Element:
     """Return an element. In attribute names `_` becomes `-`, and a trailing `_` is dropped."""
-    made = ET.Element(kind)
+    result = ET.Element(kind)
     for key, value in attributes.items():
-        made.set(key.rstrip("_").replace("_", "-"), _safe(value))
+        result.set(key.rstrip("_").replace("_", "-"), _safe(value))
     last: Element | None = None
     for part in inside:
         if not isinstance(part, str):
-            made.append(part)
+            result.append(part)
             last = part
         elif last is None:
-            made.text = (made.text or "") + _safe(part)
+            result.text = (result.text or "") + _safe(part)
         else:
             last.tail = (last.tail or "") + _safe(part)
-    return made
+    return result
 
 
 def _safe(text: str) -> str:

@@ -26,8 +26,8 @@ def condemned_lines(state: Mapping[str, Any]) -> Iterator[str]:
     for failed in state["condemned"]:
         why = failed["why"].removeprefix(f"{failed['release']} ")
         first = next((reason for reason in reasons if reason in why), "")
-        told = f"{why.partition(first)[0].rstrip(': ')}, for the reasons below" if first else why
-        yield f"failed: {failed['release']}: {told}"
+        shown = f"{why.partition(first)[0].rstrip(': ')}, for the reasons below" if first else why
+        yield f"failed: {failed['release']}: {shown}"
 
 
 def unprotected_lines(state: Mapping[str, Any]) -> list[str]:
@@ -46,8 +46,8 @@ def damage_lines(state: Mapping[str, Any]) -> list[str]:
     outlook = state["next"]
     if not outlook:
         return []
-    told = next_boot(state)
-    return [f"The known-good is not whole: {w}." for w in outlook["damage"] if w not in told]
+    shown = next_boot(state)
+    return [f"The known-good is not whole: {w}." for w in outlook["damage"] if w not in shown]
 
 
 def failed_before_lines(state: Mapping[str, Any]) -> list[str]:

@@ -55,13 +55,13 @@ def _section(title: str, inside: Sequence[Element]) -> list[Element]:
 def _moments(told: PastTrial) -> Element:
     """Return the moments as a numbered list; the timeline shows the same numbers."""
     rows = (
-        element("li", element("time", _clock(moment.at)), " ", moment.text)
+        element("li", element("time", _format_time(moment.at)), " ", moment.text)
         for moment in told.story
     )
     return element("ol", *rows, class_="moments")
 
 
-def _clock(at: Timestamp) -> str:
+def _format_time(at: Timestamp) -> str:
     return at.replace("T", " ").removesuffix("Z")
 
 
@@ -141,7 +141,7 @@ def _comparison(told: PastTrial) -> Element:
     away = [_seconds(past.away) if past.away else "" for _, past in columns]
     rows = (
         ("kernel", [past.release for _, past in columns]),
-        ("started", [_clock(past.at) for _, past in columns]),
+        ("started", [_format_time(past.at) for _, past in columns]),
         ("to verdict", [_seconds(past.seconds) for _, past in columns]),
         *([("out of service", away)] if any(past.away for _, past in columns) else []),
         ("end", [read_as(past.end) for _, past in columns]),

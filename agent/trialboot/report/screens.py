@@ -183,12 +183,12 @@ def next_lines(state: Mapping[str, Any]) -> list[str]:
         *damage_lines(state),
     ]
     lines += [outlook["rehearsed"]] if outlook.get("rehearsed") else []  # not in older states
-    told = "\n".join(lines)
+    shown = "\n".join(lines)
     for risk, head in _RISKS.items():
         rows = [row for row in _rows(state) if row["risk"] == risk]
-        changes = [_change_line(row, told) for row in rows]
+        changes = [_change_line(row, shown) for row in rows]
         lines += _block(head, changes)
-    unknown = [why for why in (*outlook["unknown"], *outlook["not_seen"]) if why not in told]
+    unknown = [why for why in (*outlook["unknown"], *outlook["not_seen"]) if why not in shown]
     lines += _block("not known", unknown)
     return lines + _block("others say", outlook["evidence"])
 
@@ -202,8 +202,8 @@ def _rows(state: Mapping[str, Any]) -> Sequence[Mapping[str, str]]:
     """Return the changes that are still to come, except the one in the first line."""
     if _runs_already(state):
         return ()
-    told = first_row(state) if is_held_back(state) else None
-    return [row for row in state["next"]["changes"] or () if row != told]
+    shown = first_row(state) if is_held_back(state) else None
+    return [row for row in state["next"]["changes"] or () if row != shown]
 
 
 def _arming_lines(state: Mapping[str, Any]) -> list[str]:
@@ -265,9 +265,9 @@ def _refused_lines(state: Mapping[str, Any]) -> list[str]:
     return [*lines, *_block(head, refused["objections"]), *allow]
 
 
-def _change_line(change: Mapping[str, str], told: str) -> str:
+def _change_line(change: Mapping[str, str], shown: str) -> str:
     """Return a change with its reason, unless the lines above already give the reason."""
-    why = f" ({change['why']})" if change["why"] and change["why"] not in told else ""
+    why = f" ({change['why']})" if change["why"] and change["why"] not in shown else ""
     area = change["area"].replace("_", " ")
     subject = _device(change["subject"]) if change["area"] == Area.DRIVERS else change["subject"]
     return f"{area}: {subject}: {change['before']} → {change['after']}{why}"

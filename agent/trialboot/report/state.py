@@ -180,8 +180,8 @@ def _brought(view: View) -> dict[str, str] | None:
     if found is None:
         return None
     run = found.run
-    told = {"time": run.time, "manager": run.manager, "command": run.command, "user": run.user}
-    return {**told, "undo": found.undo, "hold": found.hold}
+    fields = {"time": run.time, "manager": run.manager, "command": run.command, "user": run.user}
+    return {**fields, "undo": found.undo, "hold": found.hold}
 
 
 def _transaction(item: Transaction) -> dict[str, Any]:

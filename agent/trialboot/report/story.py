@@ -28,8 +28,8 @@ def why_lines(state: Mapping[str, Any]) -> list[str]:
     ]
     reasons = list(state["condemned"][-1].get("reasons", ())) if state["condemned"] else []
     reasons.sort(key=lambda reason: not reason.startswith(_CAUSE))
-    told = "\n".join(moments)
-    why = [f"  reason: {reason}" for reason in reasons if reason not in told]
+    shown = "\n".join(moments)
+    why = [f"  reason: {reason}" for reason in reasons if reason not in shown]
     lines = [*moments, *why[:1], *_brought_lines(state), *why[1:]]
     lines += [*_untried_lines(state), *_absence_lines(state)]
     if len(lines) > room:

@@ -41,12 +41,12 @@ class _Row(NamedTuple):
         return max(1, len(self.dots))
 
 
-def timeline(told: PastTrial) -> Element:
+def timeline(past_trial: PastTrial) -> Element:
     """Return the picture as inline SVG. Its numbers are those of the moments, from 1."""
-    dots: Sequence[Dot] = list(enumerate(told.story, 1))
+    dots: Sequence[Dot] = list(enumerate(past_trial.story, 1))
     if len(dots) > MOST_DOTS:  # show only the first and the last ones
         dots = [*dots[: MOST_DOTS // 2], *dots[-(MOST_DOTS // 2) :]]
-    rows = _rows(told, dots)
+    rows = _rows(past_trial, dots)
     step = 100 / sum(row.columns for row in rows)
     drawn, left = [], 0
     for place, row in enumerate(rows):
@@ -62,12 +62,12 @@ def timeline(told: PastTrial) -> Element:
     )
 
 
-def _rows(told: PastTrial, dots: Sequence[Dot]) -> list[_Row]:
+def _rows(past_trial: PastTrial, dots: Sequence[Dot]) -> list[_Row]:
     """Return a row for each boot, and for moments of boots that have no entry."""
-    known = [_row_of(past, dots) for past in told.boots]
-    ids = {past.boot for past in told.boots}
+    known = [_row_of(past, dots) for past in past_trial.boots]
+    ids = {past.boot for past in past_trial.boots}
     others = [dot for dot in dots if dot[1].boot not in ids]
-    before = [dot for dot in others if dot[1].at < told.boot.at]
+    before = [dot for dot in others if dot[1].at < past_trial.boot.at]
     after = [dot for dot in others if dot not in before]
     return [
         *([_Row("a boot before", "open", before)] if before else []),

@@ -53,24 +53,24 @@ def work(host: Host) -> None:
 
 def _what_is_missing(host: Host, failure: Failure) -> str:
     """Wait for the hardware that a failure needs; return what has not appeared."""
-    if failure is Failure.HANG and not _appears(host, _is_watched):
+    if failure is Failure.HANG and not _appears(host, _has_active_watchdog):
         return "systemd has started no watchdog in this boot"
     if failure is Failure.NETWORK and not _appears(host, failing.has_network_card):
         return "there is no network card whose driver could be taken away"
     return ""
 
 
-def _appears(host: Host, look: Callable[[Host], bool]) -> bool:
+def _appears(host: Host, is_present: Callable[[Host], bool]) -> bool:
     """Poll for up to `_PATIENCE`, because a driver may be loaded after systemd has started."""
     until = host.monotonic() + _PATIENCE
-    while not look(host):
+    while not is_present(host):
         if host.monotonic() > until:
             return False
         host.sleep(1)
     return True
 
 
-def _is_watched(host: Host) -> bool:
+def _has_active_watchdog(host: Host) -> bool:
     """Return whether a watchdog counts down."""
     states = host.path("/sys/class/watchdog").glob("*/state")
     return any(state.read_text("ascii", "replace").strip() == "active" for state in states)

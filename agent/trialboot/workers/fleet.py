@@ -51,12 +51,12 @@ def work(host: Host) -> None:
     if config.fleet.lock:
         _give_slot_back(host, config)
     elif config.node.enabled:
-        _look(host, config)
+        _poll_board(host, config)
     else:  # a node that asks nobody must not wait for an answer
         _remember(host, seen=False)
 
 
-def _look(host: Host, config: Config) -> None:
+def _poll_board(host: Host, config: Config) -> None:
     """Poll the board. Once seen, it counts as present until the API server says otherwise."""
     trial, before = _read_trial(host), store.load_membership(host)
     candidate, seen = armed(trial), before.seen
@@ -129,11 +129,11 @@ def _settle(
         entries=said_of(settled, parts) if parts else (),
     )
     # This query is not urgent, and a waiting node sends enough requests already.
-    is_asked = before.has_policies is not True and armed(member.trial) is None
+    should_ask = before.has_policies is not True and armed(member.trial) is None
     return _Result(
         asked=asked,
         looked=remember(settled, member, finding, boot=empty.looked.boot, now=now),
-        has_policies=_ask_policies(api) if is_asked else before.has_policies,
+        has_policies=_ask_policies(api) if should_ask else before.has_policies,
     )
 
 

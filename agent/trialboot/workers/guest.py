@@ -14,7 +14,7 @@ _GUEST: Final = f"{FOLDER}/guest.json"
 """The `Guest` that the service runs."""
 _UNIT: Final = "trialboot-guest.service"
 _GRACE: Final = 30.0
-_MOST_WORDS: Final = 4096
+_MAX_OUTPUT_BYTES: Final = 4096
 
 
 def work(host: Host) -> None:
@@ -24,7 +24,7 @@ def work(host: Host) -> None:
         raise HostError(guest.why if guest else "there is no machine to run")
     ran = host.run_check(
         qemu_command(guest, FOLDER, host.architecture),
-        seconds=guest.seconds, most_bytes=_MOST_WORDS, environment={},
+        seconds=guest.seconds, most_bytes=_MAX_OUTPUT_BYTES, environment={},
     )  # fmt: skip
     if ran.code:
         raise HostError(f"QEMU: {ran.output.decode(errors='replace').strip()}")

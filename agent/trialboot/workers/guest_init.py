@@ -22,7 +22,7 @@ _EACH_SECONDS: Final = 120.0
 _STEP_SECONDS: Final = 30.0
 _STEPS_SECONDS: Final = 200.0
 """The limit for all steps. About 40 take 20 s on an emulated processor, longer on a busy node."""
-_MOST_WORDS: Final = 4096
+_MAX_OUTPUT_BYTES: Final = 4096
 _LOADED: Final = "/proc/modules"
 _NO_HARDWARE: Final = "No such device"
 
@@ -52,17 +52,17 @@ def _work(host: Host, plan: Plan) -> Report:
 def _load_modules(host: Host, names: tuple[str, ...]) -> tuple[Done, ...]:
     """Load all modules at once, then retry each one that was not loaded."""
     if names:
-        _do(host, "modules", ("modprobe", "--all", *names))
+        _run(host, "modules", ("modprobe", "--all", *names))
     loaded = host.read_text(_LOADED) if names else ""
-    there = {line.partition(" ")[0] for line in loaded.splitlines()}
+    present = {line.partition(" ")[0] for line in loaded.splitlines()}
     return tuple(
-        Done(name=f"module {name}") if name in there else _load(host, name) for name in names
+        Done(name=f"module {name}") if name in present else _load(host, name) for name in names
     )
 
 
 def _load(host: Host, name: str) -> Done:
     """Load a module. Missing hardware counts as success, because the guest has no hardware."""
-    done = _do(host, f"module {name}", ("modprobe", name))
+    done = _run(host, f"module {name}", ("modprobe", name))
     return Done(name=done.name) if done.why.endswith(_NO_HARDWARE) else done
 
 
@@ -77,21 +77,21 @@ def _steps(host: Host, steps: tuple[Step, ...]) -> Iterator[Done]:
 
 def _step(host: Host, step: Step) -> Done:
     if not step.text:
-        return _do(host, step.name, step.command)
+        return _run(host, step.name, step.command)
     text = Path("/tmp/text")  # noqa: S108  the guest's own /tmp
     text.write_text(step.text, encoding="utf-8", errors="surrogateescape")
-    return _do(host, step.name, ("sh", "-c", 'exec "$@" < /tmp/text', "sh", *step.command))
+    return _run(host, step.name, ("sh", "-c", 'exec "$@" < /tmp/text', "sh", *step.command))
 
 
-def _do(host: Host, name: str, command: tuple[str, ...]) -> Done:
+def _run(host: Host, name: str, command: tuple[str, ...]) -> Done:
     """Run a command; if it fails, the result contains its output."""
     try:
         ran = host.run_check(
-            command, seconds=_STEP_SECONDS, most_bytes=_MOST_WORDS, environment={}
+            command, seconds=_STEP_SECONDS, most_bytes=_MAX_OUTPUT_BYTES, environment={}
         )
     except HostError as error:
         return Done(name=name, why=str(error))
     if ran.code == 0:
         return Done(name=name)
-    words = ran.output.decode(errors="replace").strip() or f"it ended with {ran.code}"
-    return Done(name=name, why=words)
+    message = ran.output.decode(errors="replace").strip() or f"it ended with {ran.code}"
+    return Done(name=name, why=message)

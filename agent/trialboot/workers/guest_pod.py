@@ -23,7 +23,7 @@ from trialboot.host.door import Host
 from trialboot.host.netns import NewNamespace
 
 _SECONDS: Final = 10.0
-_MOST_WORDS: Final = 4096
+_MAX_OUTPUT_BYTES: Final = 4096
 _DATA: Final = b"packet " * 4000
 """More than fits into one packet, and less than a socket holds."""
 
@@ -31,12 +31,15 @@ _DATA: Final = b"packet " * 4000
 def main() -> None:
     """Set up the network path that the arguments describe, and send data both ways."""
     try:
-        _send(*_lay(Host(), PodWay(*sys.argv[1:])))
+        way = PodWay(*sys.argv[1:])
+        pod, other = _set_up_network(Host(), way)
+        _send(way, pod, other)
     except (OSError, HostError) as error:
         sys.exit(str(error))
 
 
-def _lay(host: Host, way: PodWay) -> tuple[PodWay, NewNamespace, NewNamespace]:
+def _set_up_network(host: Host, way: PodWay) -> tuple[NewNamespace, NewNamespace]:
+    """Create the namespaces and their links; return the pod and the other node."""
     pod, node, other = NewNamespace(), NewNamespace(), NewNamespace()
     with node.inside():
         wires = [
@@ -51,7 +54,7 @@ def _lay(host: Host, way: PodWay) -> tuple[PodWay, NewNamespace, NewNamespace]:
         _ip(host, commands_of_node(way, 1))
     with pod.inside():
         _ip(host, commands_of_pod())
-    return way, pod, other
+    return pod, other
 
 
 def _ip(host: Host, lines: list[str]) -> None:
@@ -66,7 +69,7 @@ def _ip(host: Host, lines: list[str]) -> None:
 
 def _run(host: Host, command: tuple[str, ...]) -> None:
     """Run a command. Raises `HostError` with its whole output: the reason is seldom last."""
-    ran = host.run_check(command, seconds=_SECONDS, most_bytes=_MOST_WORDS, environment={})
+    ran = host.run_check(command, seconds=_SECONDS, most_bytes=_MAX_OUTPUT_BYTES, environment={})
     if ran.code != 0:
         raise HostError(f"{command[0]}: {ran.output.decode(errors='replace').strip()}")
 
@@ -83,11 +86,11 @@ def _send(way: PodWay, pod: NewNamespace, other: NewNamespace) -> None:
     accepted.settimeout(_SECONDS)
     if origin != node:
         raise HostError(f"the server is asked by {origin}, and not by the pod's node")
-    _carry(client, accepted)
-    _carry(accepted, client)
+    _transfer(client, accepted)
+    _transfer(accepted, client)
 
 
-def _carry(sender: socket.socket, receiver: socket.socket) -> None:
+def _transfer(sender: socket.socket, receiver: socket.socket) -> None:
     sender.sendall(_DATA)
     arrived = b""
     while len(arrived) < len(_DATA):

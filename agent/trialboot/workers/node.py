@@ -47,22 +47,22 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
         return  # the desired state of another boot may not apply to this one
     config = read_config(host).node
     before = store.load_delivered(host)
-    told = before.notices if isinstance(before, store.Delivered) else ()
-    with Api(host, config.kubeconfig or None, timeout=timeout) as api, _remembered(host, api):
+    sent = before.notices if isinstance(before, store.Delivered) else ()
+    with Api(host, config.kubeconfig or None, timeout=timeout) as api, _track_api(host, api):
         name = node_name(api, config.name or None)
         result = deliver(
             api,
             name,
             desired,
             boot=boot,
-            done=_settled(before, desired).union(told),
+            done=_settled(before, desired).union(sent),
             is_drained=cache(lambda: _is_drained(host, api, name)),
         )
         is_look = isinstance(before, store.Delivered) and before.desired == desired
         _follow_absence(host, desired, result, now=api.moment(), is_look=is_look)
     if result.whose or not result.cordoned:
         service.spare(lambda: store.remove(host, store.PODS))  # the next cordon starts afresh
-    notices = (*told, *sorted(result.notices))[-store.NOTICES_REMEMBERED :]
+    notices = (*sent, *sorted(result.notices))[-store.NOTICES_REMEMBERED :]
     why = "; ".join(str(error) for error in result.trouble)
     if not all(isinstance(error, RefusedError) for error in result.trouble):
         # The cordon is written; the rest is not stored as delivered, and follows later.
@@ -145,7 +145,7 @@ def _settled(before: object, desired: DesiredState) -> frozenset[str]:
 
 
 @contextmanager
-def _remembered(host: Host, api: Api) -> Iterator[None]:
+def _track_api(host: Host, api: Api) -> Iterator[None]:
     """Store whether the API server answers in this boot: «no» first, as a request may hang."""
     before = store.load(host, store.API_SERVER, ApiServer)
     if isinstance(before, ApiServer) and before.answered:

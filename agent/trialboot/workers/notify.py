@@ -34,7 +34,7 @@ DOCUMENT: Final = f"{store.RUN}/notification.json"
 """The standard input of the last program that was run."""
 TEST: Final = f"{store.RUN}/notify-test"
 """The operator creates this file to test all programs."""
-_MOST_OUTPUT: Final = 4096  # bytes per program
+_MAX_OUTPUT_BYTES: Final = 4096  # per program
 
 
 def work(host: Host) -> None:
@@ -81,7 +81,7 @@ def _deliver(host: Host, program: OperatorProgram, notification: Notification, n
                 *(str(notification.event), line_of(notification, name)),
             ],
             seconds=SECONDS,
-            most_bytes=_MOST_OUTPUT,
+            most_bytes=_MAX_OUTPUT_BYTES,
             environment={"TRIALBOOT_BOOT": notification.boot},
         )
     except OSError as error:

@@ -256,8 +256,7 @@ def _unpin(host: Host, loader: Loader) -> None:
     try:
         aptprotection.unprotect(host)
     except HostError as error:
-        why = f"autoremove still spares the known-good's packages: {error}"
-        complain(why)
+        complain(f"autoremove still spares the known-good's packages: {error}")
 
 
 def _repair(host: Host, loader: Loader, boot_set: BootSet, cache: Cache) -> None:

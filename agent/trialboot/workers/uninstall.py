@@ -21,7 +21,7 @@ def work(host: Host) -> None:
     """Delete our one-shot, our menu entry, our default and our apt configuration."""
     try:
         _give_back(host)
-        service.spare(lambda: _take_again_later(host))
+        service.spare(lambda: _repin_on_reinstall(host))
     except LoaderError:
         if _has_written(host):
             raise
@@ -29,7 +29,7 @@ def work(host: Host) -> None:
         aptprotection.unprotect(host)
 
 
-def _take_again_later(host: Host) -> None:
+def _repin_on_reinstall(host: Host) -> None:
     """Record that a reinstalled trialboot must first make the known-good the default again.
 
     The record stays, with its failed boot sets: the host's own default may be one of them.

@@ -37,7 +37,7 @@ def work(host: Host) -> None:
         config = read_config(host)
     except ConfigError as error:
         config, mistake = read_right_part(host), error
-    judgement, observation = verification.verify(host, config, lambda text: _tell(host, text))
+    judgement, observation = verification.verify(host, config, lambda text: _report(host, text))
     if mistake and judgement.verdict.outcome is not Outcome.WORSE:
         raise mistake
     objects = read_objects(host)
@@ -49,7 +49,7 @@ def work(host: Host) -> None:
     service.spare(lambda: store.save(host, EBPF, objects))
 
 
-def _tell(host: Host, text: str) -> None:
+def _report(host: Host, text: str) -> None:
     """Log the progress of the verification, and show it in the status."""
     say(text)
     with suppress(OSError):  # on a full disk it is still in the journal
