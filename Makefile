@@ -1,5 +1,5 @@
-# A thin face: each target sets the machine up (quick where nothing is missing) and runs one thing.
-# A fresh Debian 12 or 13 machine needs nothing before but make itself: apt-get install -y make
+# A thin wrapper: each target sets the machine up (quick if nothing is missing) and runs one thing.
+# A fresh Debian 12 or 13 machine needs only make itself: apt-get install -y make
 
 PYTHON = $(shell packaging/set-up --python)
 RUN = PYTHONPATH=agent $(PYTHON)
@@ -8,23 +8,23 @@ STORIES = TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest --nump
 
 .PHONY: help run demo rehearse quick test test-deep test-oldest test-machines test-system images test-stories test-arm test-long lint format picture renew bench fleet deb rpm clean set-up
 
-help:  ## say what there is
+help:  ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 22
 
-run:  ## trialboot on this machine, from the checkout: look and judge once, change nothing
+run:  ## trialboot on this machine, from the checkout: inspect and judge once, change nothing
 	@packaging/libraries
 	@PYTHONPATH=agent /usr/bin/python3 -B -m trialboot run --once
 
-demo: set-up  ## play the incident on a virtual machine: a bad upgrade goes back by itself
+demo: set-up  ## play the incident on a virtual machine: a bad upgrade is rolled back automatically
 	@$(RUN) -m tests.vm.demo
 
-rehearse: set-up  ## ask the kernel of the incident in a small virtual machine: it is refused before any reboot
+rehearse: set-up  ## test the kernel of the incident in a small virtual machine: it is refused before any reboot
 	@$(RUN) -m tests.vm.rehearse
 
-# Tests start hundreds of Python processes, which would compile the program anew each time.
+# Tests start hundreds of Python processes, which would otherwise each compile the program again.
 quick test test-deep lint renew: export PYTHONPYCACHEPREFIX = $(CURDIR)/build/bytecode
 quick test test-deep lint renew: export PYTHONDONTWRITEBYTECODE =
-# Beside several processes it leaves sockets open, and Python warns of them. Only stories run again.
+# With several processes the rerun plugin leaves sockets open, and Python warns. Only stories need it.
 quick test test-deep lint renew: export PYTEST_ADDOPTS = -p no:rerunfailures
 
 PLACE = tests/unit/report tests/unit/core/trial/test_machine.py
@@ -32,21 +32,21 @@ PLACE = tests/unit/report tests/unit/core/trial/test_machine.py
 quick: set-up  ## the tests of one folder or file without thousands of cases: make quick PLACE=tests/unit/report
 	$(PYTHON) -m pytest -q -m "not hypothesis and not deep" --numprocesses=2 $(PLACE) tests/unit/test_documents.py tests/unit/test_architecture.py tests/unit/packaging/test_completions.py tests/unit/packaging/test_package_hook.py::test_the_hook_and_the_daemon_know_the_same_packages
 
-# The core is covered by its own tests, without properties: what those reach is chance. Many of the
-# other tests wait more than they work: four at a time.
+# The core's coverage comes from its own tests, without property tests, whose coverage is random.
+# Many of the other tests mostly wait, so four run at a time.
 test: set-up  ## linters, types, import rules, unit tests and tests of this host's kernel: about 5 minutes on 2 cores
 	@mkdir -p build
 	$(PYTHON) -m pytest -m "core and not hypothesis and not deep" --cov=trialboot.core --cov-report= --numprocesses=2 --dist=worksteal tests/unit/core
 	$(PYTHON) -m coverage report --skip-covered --show-missing --fail-under=100
 	$(PYTHON) -m pytest -m "(hypothesis or not core) and not deep" --numprocesses=4 --dist=worksteal
 
-test-deep: set-up  ## what tries thousands of cases: a power cut at each instant, all accidents of a host, rules made wrong, damaged hosts: about 4 minutes
+test-deep: set-up  ## the tests with thousands of cases: a power cut at each instant, all accidents of a host, mutated rules, damaged hosts: about 4 minutes
 	TRIALBOOT_EXPLORE_DEPTH=5 TRIALBOOT_MUTATIONS=10 $(PYTHON) -m pytest -m deep --numprocesses=2 --dist=worksteal
 
-test-oldest: set-up  ## the tests that need no machine on Python 3.10 with the oldest libraries, where a 3.10 is found
+test-oldest: set-up  ## the tests that need no machine, on Python 3.10 (if one is found) with the oldest libraries
 	@packaging/test-oldest
 
-test-machines: test-system test-stories  ## what needs machines: package managers and systemd in Debian roots, a cluster of three; on virtual machines a bad update on Debian 12, a good one on Debian 13, and the next kernel asked before a reboot
+test-machines: test-system test-stories  ## the tests that need machines: package managers and systemd in Debian roots, a cluster of three; on virtual machines a bad update on Debian 12, a good one on Debian 13, and a rehearsal of the next kernel
 
 test-system: set-up
 	$(RUN) -m tests.system.roots
@@ -54,7 +54,7 @@ test-system: set-up
 
 images test-stories: export TRIALBOOT_GUESTS = bookworm trixie
 
-# The stories build their disk images themselves where this has not run.
+# The stories build their disk images themselves if this has not run.
 images: set-up
 	$(RUN) -m tests.vm.image
 
@@ -67,7 +67,7 @@ test-arm: set-up  ## an hour or more: an emulated arm64 server with Debian 13 ge
 	dpkg-query --show $(ARM) > /dev/null 2>&1 || { apt-get -q update && apt-get -q -y install --no-install-recommends $(ARM); }
 	$(STORIES) -m vm tests/vm/test_arm_story.py
 
-test-long: set-up  ## some hours, before each release: one bad update on two virtual machines, an upgrade from each release, the incident on one node, panics, a daemon by pip, an Ansible play, Python 3.10 with the oldest libraries, bad firmware, an API server that is away, twenty power cuts, kernels that apt removes, the load test's story, twelve healthy reboots, boots that hang, end in emergency mode or come by kexec, initrds of dracut, Secure Boot, firmware of all forms, everything on RAID1, doctor, the machines under the stories, all faults on all hosts, the core one step deeper and all its mutants
+test-long: set-up  ## several hours, before each release: one bad update on two virtual machines, an upgrade from each release, the incident on one node, panics, a daemon installed by pip, an Ansible play, Python 3.10 with the oldest libraries, bad firmware, an API server that is away, twenty power cuts, kernels that apt removes, the load test's story, twelve healthy reboots, boots that hang, end in emergency mode or start by kexec, initrds of dracut, Secure Boot, firmware in all formats, everything on RAID1, doctor, the test harness, all faults on all hosts, the core one step deeper and all its mutants
 	$(PYTHON) -m pytest -m vm --capture=tee-sys -v -raR --reruns=2 --only-rerun=InfrastructureError tests/vm/test_load_stories.py tests/vm/test_healthy_reboots.py tests/vm/test_harness.py
 	$(STORIES) -m "vm and long" tests/vm/test_stories.py tests/vm/test_package_stories.py tests/vm/test_rehearsals.py
 	$(STORIES) -m vm tests/vm/test_fleet_story.py tests/vm/test_upgrade_story.py tests/vm/test_release_upgrade_story.py tests/vm/test_ubuntu_story.py tests/vm/test_language_story.py tests/vm/test_boot_stories.py tests/vm/test_drill_story.py tests/vm/test_dracut_story.py tests/vm/test_kexec_trial.py tests/vm/test_secure_boot.py tests/vm/test_firmware_stories.py tests/vm/test_raid_story.py tests/vm/test_doctor.py tests/vm/test_boot_loader_story.py tests/vm/test_menu_on_the_esp.py tests/vm/test_installed_again.py tests/vm/test_systemd_boot.py tests/vm/test_lost_one_shots.py
@@ -78,7 +78,7 @@ test-long: set-up  ## some hours, before each release: one bad update on two vir
 	packaging/test-oldest
 	TRIALBOOT_EXPLORE_DEPTH=6 TRIALBOOT_MUTATIONS=1 $(PYTHON) -m pytest -m deep
 
-lint: set-up  ## the linters alone
+lint: set-up  ## only the linters
 	$(PYTHON) -m pytest -q tests/unit/test_linters.py
 
 format: set-up  ## format the code as the linters want it
@@ -88,10 +88,10 @@ picture: set-up  ## play the incident on a virtual machine, and draw its termina
 	$(RUN) -m tests.vm.picture
 
 renew: PLACE = tests/unit/screens tests/unit/scenarios tests/unit/packaging/test_completions.py tests/unit/packaging/test_package_hook.py tests/unit/test_architecture.py tests/unit/test_documents.py
-renew: set-up  ## write anew what tests compare with the program: screens, completions, the table of metrics, a diagram; read the difference
+renew: set-up  ## regenerate the files that tests compare with the program: screens, completions, the table of metrics, a diagram; review the diff
 	TRIALBOOT_RENEW=1 $(PYTHON) -m pytest -q --numprocesses=2 --dist=loadfile -m "not hypothesis and not deep" $(PLACE)
 
-bench: set-up  ## what trialboot costs, beside its peers: a table, and build/bench.json
+bench: set-up  ## what trialboot costs, compared with its peers: a table, and build/bench.json
 	@$(RUN) -m tests.bench
 
 fleet: set-up  ## a bad and a good update on 200 simulated nodes, whoever reboots them: a table, and build/fleet.json
