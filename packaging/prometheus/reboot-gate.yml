@@ -1,5 +1,5 @@
-# Alerts that hold reboots back and call nobody: a reboot daemon that obeys alerts starts nothing while
-# one of them fires. They need kube-state-metrics. How kured obeys:
+# Alerts that pause reboots and should page nobody. A reboot daemon that checks alerts starts no reboot
+# while one of them fires. They need kube-state-metrics. To set up kured, see
 # /usr/share/doc/trialboot/cluster.md.
 
 groups:

@@ -1,7 +1,7 @@
-# Load this file beside trialboot.rules.yml if you want some nodes to stay on another kernel.
+# Load this file in addition to trialboot.rules.yml if you want some nodes to stay on another kernel.
 #
-# Where all nodes run one kernel, a fault that shows only later takes all of them at once: no trial
-# finds what breaks after its verdict. It is a file of its own because many fleets want one kernel.
+# No trial finds a fault that appears only after its verdict. If all nodes run one kernel, such a fault
+# hits all of them at once. The rule is in a separate file because many fleets want a single kernel.
 
 groups:
   - name: trialboot-one-kernel
@@ -17,6 +17,7 @@ groups:
         annotations:
           summary: "All {{ $value }} nodes run kernel {{ $labels.running }}"
           description: >-
-            For a day all {{ $value }} nodes have run kernel {{ $labels.running }}. A fault of it
-            would take them all at once. Keep a few nodes in each zone on another proven one.
+            All {{ $value }} nodes have run kernel {{ $labels.running }} for a day. A fault in this
+            kernel would hit all of them at once. Keep a few nodes in each zone on another proven
+            kernel.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootonekernel

@@ -1,9 +1,9 @@
 # Alert rules for Prometheus 2.26 and newer. What each alert means and what to do:
 # /usr/share/doc/trialboot/alerts.md.
 #
-# Labels cluster, job and instance together name a node. The factors `trialboot_info` and
-# `trialboot_boot_set_info` are 1: they only bring the label of a kernel into the alert. Where a node
-# names no such boot set, `or ... trialboot_info` keeps the alert, without that label.
+# The labels cluster, job and instance together identify a node. The factors `trialboot_info` and
+# `trialboot_boot_set_info` are 1: they only add a kernel's label to the alert. If a node reports no
+# such boot set, `or ... trialboot_info` lets the alert fire without that label.
 
 groups:
   - name: trialboot-trials
@@ -18,10 +18,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} went back to kernel {{ $labels.running }} by itself"
+          summary: "{{ $labels.instance }} rolled back to kernel {{ $labels.running }} by itself"
           description: >-
             A trial of kernel {{ or $labels.release "(not known)" }} failed on {{ $labels.instance }}.
-            The node rebooted into {{ $labels.running }}, its network is proven, and it takes pods
+            The node rebooted into {{ $labels.running }}, its network is proven, and it accepts pods
             again. The failed boot set is not tried a second time.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootrecovered
 
@@ -50,11 +50,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no proven boot set left"
           description: >-
-            A trial failed on {{ $labels.instance }}, and the known-good does not help either. The
-            node runs kernel {{ $labels.running }}, stays cordoned, and makes no more reboots.
+            A trial failed on {{ $labels.instance }}, and the known-good failed too, is damaged or did
+            not boot. The node runs kernel {{ $labels.running }} and stays cordoned. trialboot does not
+            reboot it again.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootstranded
 
-      # verify.deadline_seconds is 15 minutes at most; an agent that restarts may get some more.
+      # verify.deadline_seconds is 15 minutes at most; a restarting agent may get a few more.
       - alert: TrialbootTrialOverdue
         expr: |
           (
@@ -66,7 +67,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The trial on {{ $labels.instance }} does not end"
+          summary: "The trial on {{ $labels.instance }} is overdue"
           description: >-
             {{ $labels.instance }} runs kernel {{ $labels.running }} and has been in phase
             {{ $labels.phase }} for 30 minutes. It is cordoned. Its verdict, or its reboot into the
@@ -82,7 +83,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The network of {{ $labels.instance }} can be called neither sound nor worse"
+          summary: "The verdict on the network of {{ $labels.instance }} is unsure"
           description: >-
             For 30 minutes the verdict on {{ $labels.instance }} with kernel {{ $labels.running }}
             has been unsure. If this boot is a trial, the node stays up and cordoned.
@@ -99,11 +100,11 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The network of {{ $labels.instance }} lacks something that it had"
+          summary: "The network of {{ $labels.instance }} is worse than on its last sound boot"
           description: >-
-            {{ $labels.instance }} runs kernel {{ $labels.running }} and no trial, but its network
-            does not keep what it promised on the last sound boot. There is no boot set to go back
-            from: trialboot does not reboot it.
+            {{ $labels.instance }} runs kernel {{ $labels.running }} and is not in a trial, but its
+            network has lost something that it had on the last sound boot. There is no change to roll
+            back, so trialboot does not reboot the node.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootnetworkworse
 
   - name: trialboot-next-boot
@@ -121,7 +122,7 @@ groups:
           description: >-
             {{ $labels.instance }} runs kernel {{ $labels.running }}. Files of its known-good, kernel
             {{ $labels.known_good }}, are missing or changed, and could not be repaired. The next
-            reboot may not come up: do not reboot the node before you have looked.
+            boot may fail. Do not reboot the node until you have checked it.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootknowngooddamaged
 
       - alert: TrialbootNoKnownGood
@@ -132,10 +133,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} is armed and has nothing to go back to"
+          summary: "{{ $labels.instance }} is armed but has no known-good to roll back to"
           description: >-
-            {{ $labels.instance }} runs kernel {{ $labels.running }}. No known-good is kept as the
-            boot loader's default, so the next reboot is no trial and cannot be undone.
+            {{ $labels.instance }} runs kernel {{ $labels.running }}. The boot loader's default is not
+            a kept known-good, so the next reboot is not a trial and cannot be rolled back.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootnoknowngood
 
       - alert: TrialbootNextBootUnknown
@@ -146,11 +147,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "It is not known what {{ $labels.instance }} itself would boot next"
+          summary: "trialboot cannot determine what {{ $labels.instance }} would boot next"
           description: >-
             {{ $labels.instance }} runs kernel {{ $labels.running }} and stays on its known-good,
             {{ $labels.known_good }}, whatever is installed. After a day trialboot gives the boot
-            loader back to the host.
+            loader back to the host, if the phase is steady and no boot set is recorded as failed.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootnextbootunknown
 
       - alert: TrialbootBootSetRefused
@@ -164,11 +165,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} does not try what is installed"
+          summary: "{{ $labels.instance }} does not try the installed boot set"
           description: >-
             {{ $labels.instance }} runs kernel {{ $labels.running }}. The installed boot set with
-            kernel {{ or $labels.release "(not known)" }} is not tried: it lacks something that this
-            node needs, or the node cannot try it. In observe mode it boots all the same.
+            kernel {{ or $labels.release "(not known)" }} is not tried, because it lacks something that
+            this node needs or because the node cannot try it. In observe mode it boots anyway.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootbootsetrefused
 
       - alert: TrialbootPackageRunFailed
@@ -179,17 +180,16 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The last package run on {{ $labels.instance }} did not end well"
+          summary: "The last package run on {{ $labels.instance }} failed or was interrupted"
           description: >-
-            The newest package run on {{ $labels.instance }}, which runs kernel
-            {{ $labels.running }}, is {{ $labels.state }}. What the next boot needs may be half
-            installed.
+            The last package run on {{ $labels.instance }}, which runs kernel {{ $labels.running }},
+            has the state {{ $labels.state }}. Packages that the next boot needs may be half installed.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootpackagerunfailed
 
   - name: trialboot-itself
     rules:
-      # trialbootd takes trialboot_may_reboot off the page when it ends. While it runs, the page is
-      # written every 20 minutes at least.
+      # trialbootd removes trialboot_may_reboot from the metrics page when it exits. While it runs,
+      # the page is written at least every 20 minutes.
       - alert: TrialbootDaemonDead
         expr: |
           trialboot_info unless on (cluster, job, instance) trialboot_may_reboot
@@ -200,11 +200,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "trialbootd does not run on {{ $labels.instance }}"
+          summary: "trialbootd is not running on {{ $labels.instance }}"
           description: >-
-            {{ $labels.instance }} still answers with an old metrics page (kernel
-            {{ $labels.running }}). All other metrics of this node are as old, and nobody judges its
-            network or ends a trial.
+            {{ $labels.instance }} still serves an old metrics page (kernel {{ $labels.running }}). All
+            other metrics of this node are stale. Its network is not judged, and a trial cannot end.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootdaemondead
 
       - alert: TrialbootTrouble
@@ -220,12 +219,12 @@ groups:
         annotations:
           summary: "trialboot cannot do its work on {{ $labels.instance }}"
           description: >-
-            For 30 minutes something has gone wrong on {{ $labels.instance }} (kernel
-            {{ $labels.running }}): a worker fails, a record cannot be written, or the API server
-            does not accept the node's state.
+            Something has been failing on {{ $labels.instance }} (kernel {{ $labels.running }}) for 30
+            minutes: a worker fails, a record cannot be written, or the API server does not accept the
+            node's state.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialboottrouble
 
-      # Pods that come and go leave a check without an answer for some hours.
+      # Pods that come and go can leave a check undecided for some hours.
       - alert: TrialbootNotTried
         expr: |
           count by (cluster, check, running) (
@@ -239,14 +238,14 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The check {{ $labels.check }} could not try all on {{ $value }} nodes"
+          summary: "The check {{ $labels.check }} is incomplete on {{ $value }} nodes"
           description: >-
-            For a day the boots of {{ $value }} nodes with kernel {{ $labels.running }} have been called
-            sound without a full answer of the check {{ $labels.check }}, though there was something to
-            look at. What a new kernel breaks there may be found by nobody.
+            For a day, the boots of {{ $value }} nodes with kernel {{ $labels.running }} have been
+            judged sound although the check {{ $labels.check }} could not try everything that it
+            should. If a new kernel breaks an untried part, that may go unnoticed.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootnottried
 
-  # These read hours or days of samples: they are evaluated less often.
+  # These rules read hours or days of samples, so they are evaluated less often.
   - name: trialboot-gone
     interval: 5m
     rules:
@@ -262,9 +261,9 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has not come back from a trial"
           description: >-
-            {{ $labels.instance }} went away while its next boot was a trial, or during one, and has
-            been silent for 20 minutes. If the new kernel hangs, a reset boots the known-good. On trial
-            in the last hours:
+            {{ $labels.instance }} went down for a trial or during one, and has not answered for 20
+            minutes. If the new kernel hangs, a reset boots the known-good. Candidate kernels in the
+            last six hours:
             {{ range printf "last_over_time(trialboot_boot_set_info{state='candidate',cluster=%q,job=%q,instance=%q}[6h])"
             $labels.cluster $labels.job $labels.instance | query }}{{ .Labels.release }} {{ end }}
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootnotback
@@ -282,14 +281,14 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has no metrics page of trialboot"
+          summary: "{{ $labels.instance }} does not serve trialboot's metrics"
           description: >-
-            For 20 minutes {{ $labels.instance }} has not answered: the node is down, trialboot is
-            not installed, or it has not started since the last boot.
+            {{ $labels.instance }} has not answered for 20 minutes. Either the node is down, trialboot
+            is not installed, or trialboot has not started since the last boot.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootgone
 
-  # Where nodes ask their fleet's board before they try a change. All that wait tell the same, so the
-  # first two are about the cluster.
+  # For nodes that ask the rollout board before they try a change. All waiting nodes report the same,
+  # so the first two alerts fire per cluster, not per node.
   - name: trialboot-fleet
     interval: 5m
     rules:
@@ -304,8 +303,8 @@ groups:
         annotations:
           summary: "The rollout of a change with kernel {{ $labels.release }} has stopped"
           description: >-
-            {{ $value }} nodes do not try what is installed, with kernel {{ $labels.release }}, for it
-            failed on another node. They stay on their known-good.
+            {{ $value }} nodes do not try the installed change with kernel {{ $labels.release }},
+            because it failed on another node. They stay on their known-good.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootfleetstopped
 
       - alert: TrialbootFleetSilent
@@ -317,14 +316,14 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "A node that tries kernel {{ $labels.release }} does not say how it went"
+          summary: "A node that is trying kernel {{ $labels.release }} has not reported a result"
           description: >-
             A node began to try a change with kernel {{ $labels.release }}
-            {{ $value | humanizeDuration }} ago, and others wait for it. It may hang, or be gone. They
-            have no turn until it says something, or until somebody removes its entry from the board.
+            {{ $value | humanizeDuration }} ago. It may have hung, or be gone. The other nodes wait
+            until it reports a result, or until somebody removes its entry from the rollout board.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootfleetsilent
 
-      # A reboot begins no new week: for some minutes after it there is no answer.
+      # max_over_time bridges the minutes without an answer after a reboot: the week keeps counting.
       - alert: TrialbootFleetWaits
         expr: |
           max by (cluster, job, instance) (
@@ -337,8 +336,8 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has waited for its fleet for a week"
           description: >-
-            What is installed on {{ $labels.instance }} was not tried in the last seven days: other nodes
-            go first, or the board is not reached. The node still runs kernel
+            The change installed on {{ $labels.instance }} has not been tried for seven days, because
+            other nodes go first or the rollout board is unreachable. The node still runs kernel
             {{ range printf "trialboot_info{cluster=%q,job=%q,instance=%q}"
             $labels.cluster $labels.job $labels.instance | query }}{{ .Labels.running }}{{ end }}.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootfleetwaits
@@ -362,8 +361,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} survives less than it did"
+          summary: "The protection of {{ $labels.instance }} is only {{ $labels.level }}"
           description: >-
-            {{ $labels.instance }} (kernel {{ $labels.running }}) is armed, and its protection is now
-            {{ $labels.level }}. It was higher: a panic or a hang in a trial may now wait for a person.
+            {{ $labels.instance }} (kernel {{ $labels.running }}) is armed, and its protection is
+            {{ $labels.level }}. The alert fires if the level is none, or was higher in the last week.
+            A panic or a hang in a trial may need a manual reset.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootprotectionlowered
