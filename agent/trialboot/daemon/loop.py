@@ -18,6 +18,7 @@ class Loop:
     def __init__(self, host: Host) -> None:
         self._host = host
         self._timers: dict[str, float] = {}
+        """When each timer is due. A signal handler may add one at any time: iterate a copy."""
         self._bursts: dict[str, float] = {}
         """For each timer that is set by a burst: the time of the burst's first request."""
         self._epoll = select.epoll()
@@ -85,7 +86,7 @@ class Loop:
     def take_due(self) -> list[str]:
         """Delete the timers that are due, and return their names."""
         now = self._host.monotonic()
-        due = [name for name, at in self._timers.items() if at <= now]
+        due = [name for name, at in self._timers.copy().items() if at <= now]
         for name in due:
             self.cancel(name)
         return due
@@ -93,7 +94,7 @@ class Loop:
     def sleep(self) -> None:
         """Wait for a descriptor or the next timer; then run the descriptor's callback."""
         now = self._host.monotonic()
-        waits = [at - now for at in self._timers.values()]
+        waits = [at - now for at in self._timers.copy().values()]
         self.wait(min(waits) if waits else None)
 
     def wait(self, seconds: float | None) -> None:

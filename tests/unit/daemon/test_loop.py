@@ -1,5 +1,6 @@
 """The daemon's loop: what is due, what wakes it, and what it sleeps for."""
 
+import itertools
 import os
 import signal
 import time
@@ -123,6 +124,27 @@ def test_what_is_drained_does_not_wake_it_twice(loop: Loop) -> None:
     assert heard == [True]
     for descriptor in (reading, writing):
         os.close(descriptor)
+
+
+def test_a_signal_may_set_a_timer_while_the_timers_are_examined(loop: Loop, clock: Clock) -> None:
+    names = (f"signal {number}" for number in itertools.count())
+
+    class Interrupted(float):
+        """A time that does what the handler of SIGHUP does, whenever it is used."""
+
+        def __ge__(self, other: float) -> bool:
+            loop.set_timer(next(names), 5)
+            return float(self) >= other
+
+        def __rsub__(self, other: float) -> float:
+            loop.set_timer(next(names), 5)
+            return other - float(self)
+
+    loop.set_timer("due", 0)
+    clock.now = Interrupted(clock.now)
+    loop.sleep()
+    assert loop.take_due() == ["due"]
+    assert loop.is_set("signal 0")
 
 
 def test_a_signal_wakes_it(loop: Loop) -> None:
