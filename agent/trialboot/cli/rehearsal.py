@@ -5,7 +5,7 @@ from typing import Final
 
 from trialboot.cli.daemon import call_daemon
 from trialboot.cli.looking import read_latest_state
-from trialboot.cli.terminal import log, print_answer, print_lines
+from trialboot.cli.terminal import log, print_answer
 from trialboot.core.errors import HostError
 from trialboot.core.nextboot.objection import objection_of
 from trialboot.core.nextboot.rehearsal import Rehearsal, rows_of, sentence_of
@@ -41,7 +41,8 @@ def rehearse(host: Host, *, as_json: bool) -> int:
         call_daemon(host, "Look")
     found = store.load(host, RECORD, Rehearsal)
     if not isinstance(found, Rehearsal) or found == before:
-        print_lines(["The next boot starts the kernel that runs: there is nothing to rehearse."])
+        nothing = "The next boot starts the kernel that runs: there is nothing to rehearse."
+        print_answer([nothing], {"release": None}, for_tools=as_json)
         return _ACCEPTED
     answer = plain(found)
     del answer["is"]  # only here: the class names in its rows are a released interface

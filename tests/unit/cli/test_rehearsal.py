@@ -1,5 +1,9 @@
 """A rehearsal that is asked for by hand is one of the latest change."""
 
+import json
+from dataclasses import replace
+from typing import Any
+
 import pytest
 
 from tests.fakes.folder import write
@@ -19,6 +23,16 @@ def test_what_was_not_looked_at_is_not_rehearsed(shell: Shell, why: str, waits: 
     assert shell.run("rehearse") == HostError.exit_code
     assert f"nothing was rehearsed: {why}" in shell.err
     assert round(shell.clock.seconds) == waits
+
+
+def test_with_nothing_to_rehearse_json_is_still_json(shell: Shell) -> None:
+    def systemd(*words: Any, **_: Any) -> Any:
+        return {"Job": (0,), "Result": "success"}.get(words[-1])
+
+    write(shell.root, "usr/bin/qemu-system-x86_64", "")
+    shell.knows(seen())
+    assert shell.main(replace(shell.host, call=systemd), "rehearse", "--json") == 0
+    assert json.loads(shell.out) == {"format": 1, "release": None}
 
 
 def test_without_an_answer_it_is_told_what_is_refused_all_the_same() -> None:
