@@ -136,8 +136,8 @@ def _entry_of(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
     except ValueError:
         return Unknown(f"`is` is none of {', '.join(Said)}")
     at, like, why = (_text_of(found, key) for key in ("at", "like", "why"))
-    time, parts = _parse_time(at), _parse_parts(found.get("parts", []))
-    unless = _parse_parts(found.get("unless", []))
+    time, parts = _parse_time(at), _parse_parts(found, "parts")
+    unless = _parse_parts(found, "unless")
     if isinstance(parts, Unknown):
         return parts
     if isinstance(unless, Unknown):
@@ -171,9 +171,10 @@ def _text_of(found: Mapping[str, Any], key: str) -> str:
     return value if isinstance(value, str) else ""
 
 
-def _parse_parts(value: object) -> tuple[str, ...] | Unknown:
+def _parse_parts(found: Mapping[str, Any], key: str) -> tuple[str, ...] | Unknown:
+    value = found.get(key, [])
     if not isinstance(value, list) or not all(isinstance(part, str) and part for part in value):
-        return Unknown("`parts` is no list of texts")
+        return Unknown(f"`{key}` is not a list of strings")
     if len(value) > _MOST_PARTS:
         return Unknown(f"it has more than {_MOST_PARTS} parts")
     return tuple(sorted({printable(part) for part in value}))

@@ -17,7 +17,7 @@ AHEAD: Final = "TrialAhead"
 AFTER_BOOT: Final = 1800.0
 """The uptime, in seconds, within which other tools undo a cordon that they set before the reboot.
 
-During this time a cordoned Node is checked every minute.
+During this time a cordoned Node is checked every 45 seconds.
 """
 _OBSERVING: Final = "Observing"
 
