@@ -1078,7 +1078,7 @@ def test_no_reboot_before_it_is_known_to_end_on_the_known_good(machine: Machine)
 def test_a_damaged_known_good_is_not_rebooted_into(machine: Machine) -> None:
     trial = replace(EARNED, phase=Phase.ARMED, candidate=NEW, previous=OLDER.boot_set)
     machine.remembers(Decision(trial=trial))
-    damaged = failing("pin", "vmlinuz is not what was kept", "VaultError")
+    damaged = failing("pin", "vmlinuz has changed since it was kept", "VaultError")
     machine.script(
         snapshot=[outlook(NEW, NEW)], verify=[judgement(Outcome.WORSE)], pin=[damaged, {}]
     )
@@ -1147,7 +1147,7 @@ def test_a_pin_job_that_never_ran_is_not_told_by_why_an_earlier_one_failed(
 ) -> None:
     """As where /boot cannot be mounted: the worker does not get as far as to forget it."""
     on_trial(machine, Outcome.WORSE)
-    old = store.Trouble(kind="VaultError", why="vmlinuz is not what was kept")
+    old = store.Trouble(kind="VaultError", why="vmlinuz has changed since it was kept")
     store.save(machine.host, store.trouble_of("pin"), old)
     machine.script(pin=[{"result": "dependency"}])
     machine.start()

@@ -45,7 +45,7 @@ def test_a_hold_ends_by_itself(machine: Machine) -> None:
     machine.remembers(Decision(trial=EARNED))
     machine.script(snapshot=[outlook(), outlook(GOOD, NEW)])
     machine.runs()
-    with pytest.raises(HostError, match="«tomorrow» is no time"):
+    with pytest.raises(HostError, match="«tomorrow» is not a time"):
         machine.ask("Hold", "freeze", "tomorrow")
     machine.ask("Hold", "freeze", "2020-01-01T00:00:00+01:00")
     wait_for("the end of the hold", lambda: machine.state()["hold"] is None)
@@ -103,7 +103,7 @@ def test_what_cannot_be_done_is_refused_at_once(machine: Machine) -> None:
     machine.script(snapshot=[outlook()], verify=[judgement(Outcome.SOUND)])
     machine.runs()
     assert "there is nothing to go back to" in machine.ask("WhyNot", ["roll-back", "no"])
-    assert "«soon» is no time" in machine.ask("WhyNot", ["hold", "freeze", "soon"])
+    assert "«soon» is not a time" in machine.ask("WhyNot", ["hold", "freeze", "soon"])
     assert machine.ask("WhyNot", ["hold", "freeze", ""]) == ""
     with pytest.raises(HostError, match="there is nothing to go back to"):
         machine.ask("RollBack", "no")

@@ -140,7 +140,7 @@ def _with_any_answer(name: str) -> bytes:
 @pytest.mark.parametrize(
     ("spoil", "why"),
     [
-        (lambda raw: raw[:0], "no little-endian ELF64"),
+        (lambda raw: raw[:0], "not a little-endian ELF64"),
         (lambda raw: raw[: len(raw) // 2], "cut short"),
         (lambda raw: raw.replace(b"cgroup/sock", b"cgroop/sock"), "section «cgroop/sock»"),
         (lambda raw: raw.replace(b"\x85\x00\x00\x00\xbb", b"\x85\x10\x00\x00\xbb"), "libbpf"),

@@ -87,7 +87,7 @@ def test_a_certificate_that_has_ended_is_refused_until_there_is_another(host, ku
     kube.keys.issue_node("node-a", name="ended", days=0)
     kubelet.rotate(host, kube.keys, name="ended")
     with Api(host) as api:
-        with pytest.raises(ClusterAwayError, match=r"401: Unauthorized.*is refused"):
+        with pytest.raises(ClusterAwayError, match=r"401: Unauthorized.*is still refused"):
             api.get("/api/v1/nodes/node-a")
         kubelet.rotate(host, kube.keys, name="client")
         assert api.get("/api/v1/nodes/node-a")["kind"] == "Node"

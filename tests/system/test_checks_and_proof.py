@@ -45,7 +45,7 @@ def test_checks_see_the_network_change_nothing_and_leave_nothing(
             "fail",
             "said «touch: cannot touch '/etc/written': Read-only file system» (exit 2)",
         ),
-        "required.d/30-endless": ("no_verdict", "said nothing (no end within 12 s)"),
+        "required.d/30-endless": ("no_verdict", "said nothing (timed out after 12 s)"),
         "required.d/40-leaves": ("pass", ""),
         "required.d/50-prints": ("fail", "said «much» (exit 2)"),
         "wanted.d/10-cuts-off": (

@@ -193,7 +193,7 @@ def test_a_dpkg_that_is_killed_below_apt_makes_it_failed(debian: Installed) -> N
     (failed,) = daemon.look()
     assert failed.state is State.FAILED
     assert failed.why.startswith("toy-sleeps is ")
-    assert "dpkg was stopped in the middle of its records; apt says: Sub-process" in failed.why
+    assert "dpkg was interrupted while updating its database; apt says: Sub-process" in failed.why
     assert daemon.events == RUN
 
 

@@ -159,7 +159,7 @@ def test_another_kernel_is_asked_for_all_of_them_and_nothing_of_that_stays(
     assert (check.answer, check.conclusive) == (CheckAnswer.FAIL, True)
     (reason,) = (line for line in check.reasons if "too_large.o" in line)
     assert "program cil_too_large is refused" in reason
-    assert re.search(TOO_LARGE, reason.partition(f"(E2BIG), {OTHER_KERNEL} took it: ")[2])
+    assert re.search(TOO_LARGE, reason.partition(f"(E2BIG), {OTHER_KERNEL} accepted it: ")[2])
     assert not [note for note in check.notes if "was not tested" in note]
 
     assert traces(machine) == before

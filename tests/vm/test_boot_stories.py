@@ -41,7 +41,7 @@ def test_a_trial_that_ends_in_emergency_mode_is_left(node: Node) -> None:
     stories.spoil_start(node, "local-fs.target", "/bin/false")
     stories.upgrade(node)
     left = node.begin_reboot()
-    node.wait_serial("this boot is a trial, and it stands still", 300)
+    node.wait_serial("this boot is a trial, and it is stuck", 300)
     node.say("the candidate is in emergency mode, and says what will be done")
     node.wait_release(node.good, left, timeout=400)
     assert "trialboot.boot=" in node.command_line()

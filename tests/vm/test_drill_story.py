@@ -26,7 +26,7 @@ def test_a_host_that_fails_in_a_drill_comes_back(
     with Node(image, tmp_path / "node", say, steady_disk(image, package, say), hardware) as node:
         left = stories.boot_known_good(node)
         if failure == "hang":
-            assert "no drill is made: " in node.trialboot("drill hang --yes 2>&1", check=False)
+            assert "no drill was started: " in node.trialboot("drill hang --yes 2>&1", check=False)
             stories.feed_watchdog(node)
             node.exec("systemctl daemon-reexec")
             node.say("without a watchdog that systemd feeds, no hang is made; now there is one")

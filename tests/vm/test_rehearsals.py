@@ -89,7 +89,7 @@ def test_an_initrd_without_the_modules_of_its_kernel_does_not_find_the_root(
 def test_a_guest_that_never_ends_is_no_refusal(node: RehearsingNode) -> None:
     node.keep(set_retval=build("set_retval"))
     found = node.rehearse(seconds=1)
-    assert "did not come to its end" in found.unknown
+    assert "did not finish" in found.unknown
     assert not found.refused
     assert not found.initrd
 

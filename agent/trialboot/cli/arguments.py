@@ -38,7 +38,7 @@ def one_of(*options: Option) -> Option:
 
 JSON: Final = flag("--json", "JSON, with a format number", dest="as_json")
 YES: Final = flag("--yes", "do not ask")
-REASON: Final = option("reason", nargs="+", metavar="REASON", help="for those who come after you")
+REASON: Final = option("reason", nargs="+", metavar="REASON", help="recorded for other operators")
 """Several words, which become one text."""
 
 
@@ -46,7 +46,7 @@ def port(text: str) -> int:
     """Parse a TCP port number; 0 lets the system choose."""
     if text.isascii() and text.isdigit() and len(text) <= len("65535") and int(text) <= 65535:  # noqa: PLR2004  the last port
         return int(text)
-    raise ArgumentTypeError(f"{text} is no port: 0 to 65535")
+    raise ArgumentTypeError(f"{text} is not a port from 0 to 65535")
 
 
 _PART: Final = regex(r"(\d{1,4})([dhms])", re.ASCII)
@@ -64,7 +64,7 @@ def seconds(text: str) -> float:
     """Parse a duration, such as 1h30m."""
     length = _parse_duration(text)
     if length is None:
-        raise ArgumentTypeError(f"{text} is no length of time: 2d, 1h30m or 90s is one")
+        raise ArgumentTypeError(f"{text} is not a duration such as 2d, 1h30m or 90s")
     return length.total_seconds()
 
 

@@ -107,10 +107,10 @@ def _least_to_write(
     if accepted and not is_below(level, Least(accepted).level):
         return Least(accepted)
     below = f"protection is {level}, below boot.least_protection «{wanted}»"
-    if not accepted and ask(f"{below}. Arm all the same, and lower it to «{level}»?"):
+    if not accepted and ask(f"{below}. Arm anyway, and lower it to «{level}»?"):
         return Least(str(level))
     raise LoaderError(
-        f"not armed: {below}; «trialboot arm --accept-protection {level}» arms all the same, and "
+        f"not armed: {below}; «trialboot arm --accept-protection {level}» arms anyway, and "
         f"lowers it in {PATH}"
     )
 
@@ -212,7 +212,7 @@ def _armed(files: Mapping[str, bytes], least: Least | None) -> dict[str, bytes]:
         elif value and in_force[key] != value:
             raise HostError(
                 f"nothing was changed: {above.origins[key]} sets {key}, and overrides {PATH}; "
-                f'write {key} = "{value}" there, or remove it, then again'
+                f'write {key} = "{value}" there, or remove it, and retry'
             )
     main = {PATH: encode(text, before)} if text or PATH in files else {}
     return {**main, **drop_ins}

@@ -55,60 +55,62 @@ _LEVELS: Final = [str(level) for level in Level if level is not Level.NONE]
 COMMANDS: Final = (
     _Command(
         "showing.status",
-        "where this host stands",
+        "show the state of this host",
         JSON,
         flag("--short", "one line"),
-        flag("--exit-code", "for monitoring: end with 1 to have a look, 2 if bad, 3 if not known"),
+        flag("--exit-code", "for monitoring: exit with 1 warning, 2 critical, 3 unknown"),
     ),
     _Command(
         "showing.following",
         "what the next boot will change",
         JSON,
-        flag("--now", "look now, without the daemon; as root, and nothing is remembered"),
-        flag("--exit-code", "end with 1 if it changes something, 2 if that is not known"),
+        flag("--now", "read the host now, without the daemon; needs root, stores nothing"),
+        flag("--exit-code", "exit with 1 if it changes something, 2 if that is not known"),
         names="next",
     ),
     _Command(
-        "standalone.verify", "judge this boot now; ends with 0 sound, 1 worse, 2 unsure", JSON
+        "standalone.verify", "judge this boot now; exits with 0 sound, 1 worse, 2 unsure", JSON
     ),
     _Command(
         "rehearsal.rehearse",
-        "ask the next kernel now, without a reboot; ends with 0 accepted, 1 refused, 2 not known",
+        "test the next kernel without a reboot; exits with 0 accepted, 1 refused, 2 not known",
         JSON,
     ),
     _Command(
         "standalone.contract",
         "what this node's network promises",
         JSON,
-        flag("--forget", "set what was learned aside; the next sound verdict learns anew"),
+        flag("--forget", "set the contract aside; the next sound verdict learns a new one"),
     ),
     _Command("showing.why", "the last trial in ten lines", JSON),
-    _Command("history.history", "past boots, a line each, with how long it took", JSON),
+    _Command("history.history", "past boots and their duration, one per line", JSON),
     _Command(
         "report.report",
-        "one trial as a page of HTML, for a ticket",
+        "one trial as an HTML page, for a ticket",
         option("--boot", default="", metavar="ID", help="a boot id, or its first digits"),
-        option("--output", default="", metavar="FILE", help="write there, not to stdout"),
+        option("--output", default="", metavar="FILE", help="write to FILE, not to stdout"),
     ),
     _Command(
         "may_reboot.may_reboot",
-        "whether a reboot is safe now; ends with 0 yes, 1 no, 3 no: the change has to wait",
+        "whether a reboot is safe now; exits with 0 yes, 1 no, 3 no: the change has to wait",
         JSON,
         option(
-            "--wait", type=seconds, default=0.0, metavar="TIME", help="until yes, at most 1h30m"
+            "--wait", type=seconds, default=0.0, metavar="TIME", help="wait for a yes, as in 1h30m"
         ),
     ),
-    _Command("fleet.fleet", "what other nodes say of the change that waits here", JSON),
+    _Command("fleet.fleet", "what other nodes report about the pending change", JSON),
     _Command(
         "arming.doctor",
         "what this host can survive, and what to do",
         JSON,
-        flag("--exit-code", "end with 1 if no change would be tried here, 2 if that is not known"),
+        flag(
+            "--exit-code", "exit with 1 if no change would be tried here, 2 if that is not known"
+        ),
         one_of(
             option(
-                "--set", dest="to_set", choices=_SETTINGS, help="write it to a file of its own"
+                "--set", dest="to_set", choices=_SETTINGS, help="write this setting to a drop-in"
             ),
-            option("--unset", dest="to_unset", choices=_SETTINGS, help="remove that file again"),
+            option("--unset", dest="to_unset", choices=_SETTINGS, help="remove that drop-in"),
         ),
     ),
     _Command(
@@ -119,12 +121,12 @@ COMMANDS: Final = (
             dest="accepted",
             choices=_LEVELS,
             metavar="LEVEL",
-            help="arm a host that survives no more, and lower boot.least_protection to this",
+            help="arm a host with only this protection, and lower boot.least_protection",
         ),
     ),
     _Command(
         "arming.disarm",
-        "read, judge and report only; the boot loader is the host's own again",
+        "only read, judge and report; give the boot loader back to the host",
         names="disarm observe",
     ),
     _Command(
@@ -137,14 +139,14 @@ COMMANDS: Final = (
                 dest="check",
                 action="store_const",
                 const=None,
-                help="each value with the file that has set it; the default",
+                help="show each value and the file that sets it (default)",
             ),
             option(
                 "--check",
                 nargs="?",
                 const=True,
                 metavar="FILE",
-                help="the mistakes of FILE, or of all installed files; ends with 0 none, 78 some",
+                help="check FILE, or all installed files; exits with 78 if there are mistakes",
             ),
         ),
         names="config",
@@ -156,37 +158,41 @@ COMMANDS: Final = (
         "try no change until «release», or until a time",
         REASON,
         YES,
-        option("--until", type=end, metavar="TIME", help="2d, 12h, or a time as 2026-12-24T06:00"),
+        option(
+            "--until", type=end, metavar="TIME", help="2d, 12h, or a time like 2026-12-24T06:00"
+        ),
     ),
     _Command("requests.release", "try changes again", YES),
     _Command(
         "requests.go_alone",
-        "try the change at the next reboot, whatever other nodes say of it",
+        "try the change at the next reboot, whatever other nodes report",
         REASON,
         YES,
     ),
-    _Command("requests.roll_back", "this boot is not good: go back now, by a reboot", REASON, YES),
-    _Command("requests.bless", "I answer for this boot: make it the known-good", REASON, YES),
+    _Command(
+        "requests.roll_back", "declare this boot bad, and reboot into the known-good", REASON, YES
+    ),
+    _Command("requests.bless", "declare this boot good, and make it the known-good", REASON, YES),
     _Command(
         "drill.drill",
-        "have this host fail on purpose now, and see it come back by itself",
-        option("failure", nargs="?", choices=_FAILURES, default="panic", help="panic if left out"),
+        "make this host fail on purpose, to test that it recovers by itself",
+        option("failure", nargs="?", choices=_FAILURES, default="panic", help="default: panic"),
         YES,
         flag("--call-off", "cancel a drill that waits for its boot"),
     ),
     _Command(
         "installation.install",
-        "put the daemon on a host that has no package of trialboot",
-        flag("--dry-run", "say what would be written, and write nothing"),
+        "install the daemon on a host without trialboot's package",
+        flag("--dry-run", "only print what would be written"),
     ),
     _Command(
         "installation.uninstall", "give the boot loader back, and remove what «install» wrote"
     ),
     _Command(
         "standalone.run",
-        "everything in the foreground, in observe mode",
+        "run in the foreground, in observe mode",
         option("--port", type=port, default=9477, help="for the metrics (default 9477)"),
-        flag("--once", "do not stay to serve the metrics"),
+        flag("--once", "exit instead of serving the metrics"),
     ),
 )
 """All commands, in the order of `--help`."""
@@ -225,7 +231,7 @@ class _Parser(argparse.ArgumentParser):
 def parser_of(word: str = "") -> argparse.ArgumentParser:
     """Make the parser of the command that is this word; for any other word, of all commands."""
     parser = _Parser(
-        prog="trialboot", description="Every changed boot is a trial that goes back by itself."
+        prog="trialboot", description="Automatic rollback for kernel, firmware and boot updates."
     )
     parser.add_argument("--version", action="version", version=f"trialboot {__version__}")
     adding = parser.add_subparsers(required=True, metavar="COMMAND")

@@ -7,7 +7,7 @@ from trialboot.host.door import Host
 from trialboot.report.absence import is_daemon_away, why_away
 
 MANAGER: Final = ("org.trialboot1", "/org/trialboot1", "org.trialboot1.Manager")
-FOR_ROOT: Final = "only root may do that: the same with sudo"
+FOR_ROOT: Final = "only root may do that: run it with sudo"
 _REFUSED: Final = ("Rejected send message", "Sender is not authorized")
 """The messages of dbus-daemon and dbus-broker for a call that the policy allows only to root."""
 

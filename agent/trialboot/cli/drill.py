@@ -37,7 +37,7 @@ def drill(host: Host, *, failure: str, yes: bool, call_off: bool) -> int:
     kind = Failure(failure)
     state = statefile.read_state(host)
     if against := _why_no_drill(host, kind, state):
-        raise HostError(f"no drill is made: {against}")
+        raise HostError(f"no drill was started: {against}")
     refuse_early(host, "drill", failure)
     _announce(host, kind, state)
     confirm(yes=yes)

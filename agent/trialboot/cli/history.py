@@ -41,7 +41,7 @@ def known_history(host: Host) -> History:
     """Return the history. Raises `HostError` that says what to do."""
     boots = read_history(host)
     if isinstance(boots, Unknown) and NO_PERMISSION in boots.why:
-        raise HostError("only root may read the history: the same with sudo")
+        raise HostError("only root may read the history: run it with sudo")
     if isinstance(boots, Unknown):
         why = "trialbootd sets it aside at the next event, and begins a new one"
         raise HostError(f"the history cannot be read: {boots.why}; {why}")

@@ -109,7 +109,7 @@ def _check_environment(host: Host, environment: Environment) -> None:
                 "such as /opt/trialboot"
             )
     if set(environment.python) & set(" \t\n\"'\\$%;"):
-        raise HostError(f"«{environment.python}» cannot stand in a unit: choose a plainer path")
+        raise HostError(f"«{environment.python}» cannot be used in a unit: choose a plainer path")
     try:
         host.run((environment.python, "-I", "-c", _IMPORTS))
     except HostError as error:
@@ -120,7 +120,7 @@ def _plan_lines(changes: FileChanges) -> list[str]:
     lines = [
         *(f"write   {path}" for path in changes.write),
         *(f"remove  {path}" for path in changes.remove),
-        *(f"leave   {path}: it is not as trialboot wrote it" for path in changes.left),
+        *(f"leave   {path}: it has changed since trialboot wrote it" for path in changes.left),
     ]
     return lines or ["all is in place"]
 

@@ -31,7 +31,7 @@ def rehearse(host: Host, *, as_json: bool) -> int:
     if why := _why_too_early(host):
         raise HostError(f"nothing was rehearsed: {why}")
     before = store.load(host, RECORD, Rehearsal)
-    log("the next kernel is asked in a small virtual machine; without KVM this takes minutes")
+    log("the next kernel is tested in a small virtual machine; without KVM this takes minutes")
     result = systemd.run_unit(host, _UNIT, _LIMIT)
     trouble = store.load(host, store.trouble_of("rehearse"), store.Trouble)
     if result != "success":

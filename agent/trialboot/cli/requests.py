@@ -28,7 +28,7 @@ def retry(host: Host) -> int:
             log(f"may be tried again: {failed['release']}, which has failed here: {why}")
         log("«trialboot next» shows the next boot")
     elif state["report_only"] or state["phase"] in {Phase.RECOVERED, Phase.STRANDED}:
-        log("trialboot starts anew on this host; «trialboot status» shows what follows")
+        log("trialboot starts afresh on this host; «trialboot status» shows what follows")
     else:
         log("nothing has failed here: there is nothing to retry")
     return 0
@@ -38,11 +38,11 @@ def allow(host: Host) -> int:
     """Ask the daemon to try the boot set that a pre-check refuses."""
     refused = statefile.read_state(host)["refused"]
     if not refused:
-        raise HostError("no pre-check speaks against what would boot: there is nothing to allow")
+        raise HostError("no pre-check has refused the next boot set: there is nothing to allow")
     if refused["obstacles"]:
         raise HostError(f"this host cannot try it, whatever is allowed: {refused['obstacles'][0]}")
     call_daemon(host, "Allow")
-    log("what a pre-check refused is tried all the same; «trialboot next» shows what follows")
+    log("what a pre-check refused is tried anyway; «trialboot next» shows what follows")
     return 0
 
 
@@ -61,7 +61,9 @@ def end_of(host: Host, end: timedelta | datetime) -> str:
     try:
         time = (host.now() + end if isinstance(end, timedelta) else end).astimezone(timezone.utc)
     except (OverflowError, ValueError) as error:
-        raise HostError("--until: no clock shows that; a hold without it never ends") from error
+        raise HostError(
+            "--until: the time is out of range; a hold without it never ends"
+        ) from error
     if time <= host.now():
         raise HostError(f"--until: {end:%Y-%m-%dT%H:%M} has passed")
     return timestamp_of(time)
@@ -107,7 +109,7 @@ def bless(host: Host, *, reason: str, yes: bool) -> int:
     state = statefile.read_state(host)
     running, verdict = _release(state["running"]), state["verdict"]
     judged = f"its verdict is {verdict['outcome']}" if verdict else "it has no verdict yet"
-    announcement = f"{running} will be the known-good on your word; {judged}."
+    announcement = f"{running} will be the known-good by your decision; {judged}."
     _carry_out(host, "bless", reason, announcement=announcement, yes=yes)
     log(f"{running} is made the known-good; «trialboot status» shows when it is kept")
     return 0

@@ -74,7 +74,7 @@ def _forget(host: Host) -> int:
     store.save(host, store.CONTRACTS, ())
     record_repair.forget(host, store.CONTRACTS)
     proof.forget(host)
-    log(f"set aside as {aside}; the next sound verdict outside a trial learns anew")
+    log(f"set aside as {aside}; the next sound verdict outside a trial learns a new contract")
     return 0
 
 

@@ -78,7 +78,7 @@ def width_of(stream: TextIO) -> int:
 def confirm(*, yes: bool) -> None:
     """Ask whether to do what was announced, unless `yes`. Raises `HostError` if not."""
     if not yes and not ask("Go on?"):
-        raise HostError("nothing was done; --yes goes on without a question")
+        raise HostError("nothing was done; --yes skips the question")
 
 
 def ask(question: str) -> bool:

@@ -50,10 +50,10 @@ def contract_lines(contract: Contract | Unknown | None, amendments: Amendments) 
         return ["Nothing was learned yet: a contract is learned from the first sound verdict."]
     if isinstance(contract, Unknown):
         if NO_PERMISSION in contract.why:
-            return ["Only root may read the contract: the same with sudo."]
+            return ["Only root may read the contract: run it with sudo."]
         return [
             f"The contract cannot be read: {contract.why}.",
-            "«trialboot contract --forget» sets it aside; the next sound verdict learns anew.",
+            "«trialboot contract --forget» sets it aside; the next sound verdict learns another.",
         ]
     cni = contract.cni
     known = {promise.subject for promise in promises_of(contract)}

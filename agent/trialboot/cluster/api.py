@@ -229,7 +229,9 @@ def check_answer(answer: Response) -> Response:
     if status == http.client.NOT_FOUND:
         raise ClusterAwayError(f"{why}; the node is not registered yet, or was deleted")
     if status == http.client.UNAUTHORIZED:
-        raise ClusterAwayError(f"{why}; the kubelet's credential was read anew and is refused")
+        raise ClusterAwayError(
+            f"{why}; the kubelet's credential was reloaded and is still refused"
+        )
     if status == http.client.TOO_MANY_REQUESTS or status >= http.client.INTERNAL_SERVER_ERROR:
         raise ClusterAwayError(why)
     raise RefusedError(why)
@@ -314,7 +316,7 @@ def _headers(host: Host, kubeconfig: Kubeconfig) -> dict[str, str]:
             raise ClusterError(f"the kubeconfig's token cannot be read: {error}") from error
     if token:
         if not token.isascii() or not token.isprintable():
-            raise ClusterError("the kubeconfig's token holds characters that no token has")
+            raise ClusterError("the kubeconfig's token contains invalid characters")
         headers["Authorization"] = f"Bearer {token}"
     return headers
 

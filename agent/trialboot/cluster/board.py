@@ -98,7 +98,7 @@ def _leading_number(text: object) -> int:
     """Parse a part of a version, which may look like `30+`. Raises `ClusterAwayError`."""
     digits = str(text).removesuffix("+")
     if not digits.isdecimal():
-        raise ClusterAwayError("the API server does not tell its version")
+        raise ClusterAwayError("the API server does not report its version")
     return int(digits)
 
 
@@ -135,9 +135,9 @@ def _parse_answer(verb: str, answer: Response) -> Board | None:
             f"trialboot's fleet.yaml; the API server says: {answer.message}"
         )
     if answer.status in {http.client.FORBIDDEN, http.client.UNPROCESSABLE_ENTITY}:
-        raise RefusedError(f"the API server lets nobody {verb} {_BOARD} so: {answer.message}")
+        raise RefusedError(f"the API server refused to {verb} {_BOARD}: {answer.message}")
     if answer.status == http.client.NOT_FOUND:
-        raise ClusterAwayError(f"a 404 for {_BOARD} came from something that is no API server")
+        raise ClusterAwayError(f"a 404 for {_BOARD} came from something other than an API server")
     found = check_answer(answer).body
     version = table_of(found.get("metadata")).get("resourceVersion")
     data = found.get("data") or {}

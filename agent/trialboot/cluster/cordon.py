@@ -75,7 +75,7 @@ def whose(node: Body) -> str:
     if not is_cordoned(node) or is_ours(node):
         return ""
     others = " and ".join(sorted(_managers(node) - {MANAGER}))
-    return f"by {others}" if others else f"for who drained it or took {OWNERSHIP} off"
+    return f"by {others}" if others else f"for whoever drained it or took {OWNERSHIP} off"
 
 
 def _managers(node: Body) -> set[str]:

@@ -158,7 +158,7 @@ def _read(host: Host, path: PurePosixPath) -> str:
     except (OSError, UnicodeDecodeError) as error:
         raise ClusterError(f"{path} cannot be read: {error}") from error
     if len(raw) > _MAX_BYTES:
-        raise ClusterError(f"{path} is larger than {_MAX_BYTES} bytes, and no kubeconfig is")
+        raise ClusterError(f"{path} is larger than {_MAX_BYTES} bytes: too large for a kubeconfig")
     return text
 
 

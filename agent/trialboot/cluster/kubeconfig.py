@@ -109,7 +109,7 @@ def _load(text: str) -> _Table:
         raise ClusterError(f"the kubeconfig is not YAML: {why}") from error
     except _CONVERSION_ERRORS as error:
         raise ClusterError(
-            "the kubeconfig has a date, a number or a nesting that is none"
+            "the kubeconfig has an invalid date or number, or is nested too deeply"
         ) from error
     return _table(values, "the kubeconfig")
 
@@ -186,7 +186,7 @@ def _plugin(user: _Table, base: PurePosixPath) -> Plugin:
             f"the kubeconfig's exec has an apiVersion other than {_PLUGIN_API_GROUP}"
         )
     if stanza.get("interactiveMode") == "Always":
-        raise ClusterError(f"the kubeconfig's program {command} wants to ask a person")
+        raise ClusterError(f"the kubeconfig's program {command} needs an interactive terminal")
     return Plugin(
         api_version=api_version,
         command=str(base / command) if "/" in command else command,
@@ -199,14 +199,14 @@ def _plugin(user: _Table, base: PurePosixPath) -> Plugin:
 def _items(stanza: _Table, key: str) -> list[Any]:
     value = stanza.get(key) or []
     if not isinstance(value, list):
-        raise ClusterError(f"the kubeconfig's exec has {key} that are no list")
+        raise ClusterError(f"the kubeconfig's exec has {key} that are not a list")
     return value
 
 
 def _argument(value: object, key: str) -> str:
     """Return a value as a string that can be passed to a program."""
     if not isinstance(value, str) or _NOT_IN_ARGUMENT.search(value):
-        raise ClusterError(f"the kubeconfig's exec has a value in {key} that is no text")
+        raise ClusterError(f"the kubeconfig's exec has a value in {key} that is not a string")
     return value
 
 

@@ -115,7 +115,7 @@ def parse_issued(output: bytes, api_version: str, *, now: float, asked: str = ""
     except (ValueError, RecursionError):
         answer = None
     if not isinstance(answer, dict) or answer.get("kind") != "ExecCredential":
-        raise ClusterError("the kubeconfig's program has answered no ExecCredential")
+        raise ClusterError("the kubeconfig's program returned no ExecCredential")
     if answer.get("apiVersion") != api_version:
         raise ClusterError(f"the kubeconfig's program has not answered in {api_version}")
     status = answer.get("status")
@@ -124,7 +124,7 @@ def parse_issued(output: bytes, api_version: str, *, now: float, asked: str = ""
     names = ("token", "clientCertificateData", "clientKeyData")
     token, certificate, key = (_text(status, name) for name in names)
     if bool(certificate) != bool(key) or not (token or key):
-        raise ClusterError("the kubeconfig's program has issued no token and no whole key pair")
+        raise ClusterError("the kubeconfig's program has issued neither a token nor a key pair")
     end = _text(status, "expirationTimestamp")
     until = _parse_expiry(end) - _EXPIRY_MARGIN if end else now + _DEFAULT_LIFETIME
     return Issued(until=until, token=token, certificate=certificate, key=key, asked=asked)
@@ -142,7 +142,7 @@ def _load(host: Host, asked: str) -> Issued | None:
 def _text(status: dict[str, Any], name: str) -> str:
     value = status.get(name) or ""
     if not isinstance(value, str) or not value.isascii():
-        raise ClusterError(f"the kubeconfig's program has issued a {name} that is no text")
+        raise ClusterError(f"the kubeconfig's program has issued a {name} that is not a string")
     return value
 
 
@@ -153,7 +153,7 @@ def _parse_expiry(moment: str) -> float:
     except ValueError:
         read = None
     if read is None or read.tzinfo is None:
-        raise ClusterError("the kubeconfig's program has issued an expirationTimestamp of no time")
+        raise ClusterError("the kubeconfig's program has issued an invalid expirationTimestamp")
     return read.timestamp()
 
 
@@ -217,8 +217,8 @@ def _find(host: Host, command: str, search_path: str) -> PurePosixPath:
             return path
     where = "" if "/" in command else f" in {search_path}"
     raise ClusterError(
-        f"the kubeconfig takes its credential from {command}, which is no program{where}; below "
-        "/home and /root the node worker sees /home/kubernetes/bin alone"
+        f"the kubeconfig takes its credential from {command}, which is not a program{where}; "
+        "below /home and /root the node worker sees /home/kubernetes/bin alone"
     )
 
 

@@ -25,7 +25,7 @@ def _against_targets(targets: tuple[str, ...]) -> Iterator[tuple[str | None, str
     if any(reasons.values()):
         return
     if sum(len(target.ways) for target in map(parse_target, targets)) > _MAX_TARGETS:
-        yield None, f"prove.targets: {_MAX_TARGETS} addresses are the most"
+        yield None, f"prove.targets: {_MAX_TARGETS} addresses are the maximum"
 
 
 def _parse_error(parse: Callable[[str], object], text: str) -> str:

@@ -49,7 +49,7 @@ def _handle_arguments(arguments: list[str]) -> int:
     parser = ArgumentParser(
         prog="trialbootd",
         description="The daemon that makes each changed boot a trial. It takes no arguments: "
-        "systemctl start trialbootd starts it, and trialboot speaks with it.",
+        "systemctl start trialbootd starts it, and trialboot controls it.",
     )
     parser.add_argument("--version", action="version", version=f"trialbootd {__version__}")
     parser.parse_args(arguments)

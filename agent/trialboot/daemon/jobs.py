@@ -67,7 +67,7 @@ class Jobs:
             self._started[unit] = job
             self._wait_for_end(unit, until)
         self._started[unit] = self._bus.start_unit(unit)
-        return self._wait_for_end(unit, until) or f"no end after {limit:.0f} s"
+        return self._wait_for_end(unit, until) or f"timed out after {limit:.0f} s"
 
     def _wait_for_end(self, unit: str, until: float) -> str:
         """Return the result of a unit's job, or an empty string if it does not end in time."""

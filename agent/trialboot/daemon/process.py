@@ -204,7 +204,9 @@ class Daemon:
                 self._do(unit, partial(actions[unit], result))
         service = self._verifications.request_after_jobs(ended, self._settings.config.verify.units)
         if service:
-            journal.log(f"a job of {service} has ended: the network is verified once it rests")
+            journal.log(
+                f"a job of {service} has ended: the network is verified once it has settled"
+            )
 
     def _use_snapshot(self, result: str) -> None:
         """Pass on what a snapshot has found: first what runs, then what would boot next."""

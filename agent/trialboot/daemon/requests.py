@@ -35,7 +35,7 @@ def _parse_failure(text: str) -> Failure:
     try:
         return Failure(text)
     except ValueError as error:
-        raise HostError(f"«{text}» is no drill: {' and '.join(Failure)} are") from error
+        raise HostError(f"«{text}» is not a drill: choose from {', '.join(Failure)}") from error
 
 
 def _parse_time(text: str) -> Timestamp:
@@ -45,7 +45,7 @@ def _parse_time(text: str) -> Timestamp:
     try:
         time = datetime.fromisoformat(text.replace("Z", "+00:00")).astimezone(timezone.utc)
     except (ValueError, OverflowError) as error:
-        raise HostError(f"«{text}» is no time: 2026-12-24T06:00:00Z is one") from error
+        raise HostError(f"«{text}» is not a time such as 2026-12-24T06:00:00Z") from error
     return timestamp_of(time)
 
 

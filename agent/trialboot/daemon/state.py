@@ -95,7 +95,7 @@ class StatePublisher:
         try:
             statefile.write_state(self._host, state)
         except OSError as error:  # a full /run must not end the daemon
-            journal.log(f"{store.STATE_FILE} is not renewed: {error.strerror}")
+            journal.log(f"{store.STATE_FILE} was not updated: {error.strerror}")
         self._loop.set_timer("render", RENDER_AFTER)
         now = (state["phase"], one_line(state["meaning"]))
         if now != self._announced:

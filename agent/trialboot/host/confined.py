@@ -74,7 +74,7 @@ def _run_child(
         if len(answer) > _MAX_ANSWER:
             answer = _BAD + b"its result is too large"
     except MemoryError:
-        answer = _BAD + b"the memory it may have was not enough"
+        answer = _BAD + b"it exceeded its memory limit"
     except BaseException as error:  # noqa: BLE001  the child must exit here after any error
         answer = _BAD + (str(error) or type(error).__name__).encode(errors="replace")
     try:
@@ -115,7 +115,7 @@ def _read(receive: int, seconds: float) -> bytes | None:
 
 def _why_ended(status: int, seconds: float) -> str:
     if not os.WIFSIGNALED(status):
-        return "it ended without a word"
+        return "it exited without a result"
     number = os.WTERMSIG(status)
     if number == signal.SIGALRM:
         return _timeout_message(seconds)

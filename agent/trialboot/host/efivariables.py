@@ -56,7 +56,7 @@ def write(host: Host, name: str, value: bytes, vendor: str = GLOBAL) -> None:
             path.unlink(missing_ok=True)
         raise
     if _raw(path) != content:
-        raise OSError(errno.EIO, f"the firmware did not take {name}")
+        raise OSError(errno.EIO, f"the firmware did not accept {name}")
 
 
 def remove(host: Host, name: str, vendor: str = GLOBAL) -> None:
@@ -65,7 +65,7 @@ def remove(host: Host, name: str, vendor: str = GLOBAL) -> None:
     with suppress(FileNotFoundError), _mutable(str(path)):
         path.unlink()
     if path.exists():
-        raise OSError(errno.EIO, f"the firmware did not let {name} go")
+        raise OSError(errno.EIO, f"the firmware did not delete {name}")
 
 
 def options(host: Host) -> dict[str, LoadOption | Unknown]:

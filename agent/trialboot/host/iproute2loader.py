@@ -133,7 +133,7 @@ def _load(
         return first
     again = _load_once(code, instructions, kind, licence, _STEPS)
     if isinstance(again, AcceptedProgram):
-        return Unknown("it was refused once, and taken then")
+        return Unknown("it was refused, but accepted on a second try")
     return again if isinstance(again, RefusedProgram) and again.error == first.error else first
 
 

@@ -81,7 +81,7 @@ def unpack_zstd(packed: bytes, *, library: str = LIBZSTD, most: int = MOST) -> m
     zstd = bind(library, _ZSTD_FUNCTIONS)
     bound = zstd.ZSTD_decompressBound(packed, len(packed))
     if not packed or bound == _ZSTD_DAMAGED:
-        raise HostError("it cannot be unpacked: it is no whole zstd frame")
+        raise HostError("it cannot be unpacked: it is not a complete zstd frame")
     if bound > most:
         raise _too_large(most)
     buffer = ctypes.create_string_buffer(bound)
@@ -225,7 +225,7 @@ def _children(raw: bytes, node: int) -> tuple[tuple[int, ...], int]:
 def _end_of_text(raw: bytes, at: int) -> int:
     end = raw.index(b"\0", at, at + _MAX_TEXT)
     if end - at > _MAX_PATH and max(map(len, raw[at:end].split(b" "))) > _MAX_PATH:
-        raise ValueError("a path is longer than any")
+        raise ValueError("a path is too long")
     return end + 1
 
 

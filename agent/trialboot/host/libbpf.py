@@ -111,7 +111,11 @@ def load(
     if not isinstance(first, RefusedProgram) or first.error == _TOO_LARGE:
         return first
     again = _load(library, content, name, only, _USUAL)
-    return Unknown("it was refused once, and taken then") if isinstance(again, Accepted) else again
+    return (
+        Unknown("it was refused, but accepted on a second try")
+        if isinstance(again, Accepted)
+        else again
+    )
 
 
 def _kind_of(library: ctypes.CDLL, section: str) -> Kind | None:

@@ -197,5 +197,5 @@ def checkpoint_journal(folder: Path, *, rehearse: bool = False) -> str:
         # call, but the pin worker may, and only the pin worker writes.
         if error.errno == errno.ENODEV or (rehearse and error.errno == errno.EPERM):
             return ""
-        return f"the journal below {folder} is not written through: {error.strerror}"
+        return f"the journal below {folder} could not be checkpointed: {error.strerror}"
     return ""

@@ -38,7 +38,7 @@ def run_command(argv: Sequence[str], *, timeout: float = 120.0) -> str:
     except subprocess.CalledProcessError as error:
         last = (error.stderr or error.stdout or "").strip().splitlines()[-1:]
         why = f": {last[0]}" if last else ""
-        raise HostError(f"«{' '.join(argv)}» ended with {error.returncode}{why}") from error
+        raise HostError(f"«{' '.join(argv)}» exited with {error.returncode}{why}") from error
     except subprocess.TimeoutExpired as error:
         raise HostError(f"«{' '.join(argv)}» took more than {timeout:.0f} s") from error
     except OSError as error:

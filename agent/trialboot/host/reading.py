@@ -54,7 +54,7 @@ def _plain_file(path: Place, flags: int = 0) -> Iterator[int]:
     """Open a regular file; a pipe or a device could block for ever. Raises `OSError`."""
     with opened(path, os.O_NONBLOCK | os.O_NOCTTY | flags) as descriptor:
         if not stat.S_ISREG(os.fstat(descriptor).st_mode):
-            raise OSError(errno.EINVAL, "it is no plain file", path)
+            raise OSError(errno.EINVAL, "it is not a regular file", path)
         yield descriptor
 
 

@@ -53,7 +53,7 @@ def repair(host: Host, path: str, kind: type[_T], *, from_older: bool = False) -
     text = f"{path} was gone"
     if isinstance(found, Unknown):
         text = f"{found.why}; it was set aside as {records.set_aside(host, path)}"
-    with errors_as(StoreError, f"{path} cannot be written anew"):
+    with errors_as(StoreError, f"{path} cannot be restored"):
         write_durably(host.path(path), content)
     records.write_copy(host, path, content)
     text += f"; {'its copy' if is_copy else source.name} took its place"

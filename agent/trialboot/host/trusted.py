@@ -67,13 +67,13 @@ def why_not_run(host: Host, file: Path) -> str:
     try:
         mode = file.stat().st_mode
         if not stat.S_ISREG(mode):
-            return "it is no file"
+            return "it is not a file"
         if unsafe := find_unsafe(host.root, file):
             place = str(unsafe).removeprefix(str(host.root)).lstrip("/")
-            return f"others than root can change {'it' if unsafe == file else f'/{place}'}"
+            return f"users other than root can change {'it' if unsafe == file else f'/{place}'}"
         if not mode & stat.S_IXUSR:
             return "it is not executable"
         with file.open("rb") as program:
             return against_start(program.read(_HEAD))
     except OSError as error:
-        return f"it cannot be looked at: {error.strerror}"
+        return f"it cannot be examined: {error.strerror}"

@@ -116,7 +116,7 @@ def _menu_of_pi(host: Host, config: str, boot: PiBoot) -> Menu:
         entries=(entry,),
         default_spec=name,
         loader=RASPBERRY_PI,
-        untried="what it boots once (tryboot) is no file, but an argument of the reboot",
+        untried="what it boots once (tryboot) is not a file, but an argument of the reboot",
         adds_words=True,
         booted=booted,
     )

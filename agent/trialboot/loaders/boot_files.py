@@ -69,7 +69,7 @@ def read_block(host: Host, path: str) -> dict[str, str] | Unknown:
     except (FileNotFoundError, NotADirectoryError):
         return {}
     if not stat.S_ISREG(status.st_mode) or status.st_size > BLOCK_SIZE:
-        return Unknown(f"{path} is a link, or no file of {BLOCK_SIZE} bytes")
+        return Unknown(f"{path} is a link, or not a file of {BLOCK_SIZE} bytes")
     return variables_of(place.read_bytes())
 
 

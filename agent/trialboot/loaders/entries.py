@@ -103,4 +103,4 @@ def replaced_file(path: Path, content: bytes) -> Iterator[None]:
                 sync_folder(path.parent)
             elif before != content:  # the disk may refuse writes
                 write_durably(path, before, mode=0o644)
-        raise LoaderError(f"the known-good entry is as it was: {error}") from error
+        raise LoaderError(f"the known-good entry was left unchanged: {error}") from error

@@ -38,10 +38,10 @@ def members_of_esp(host: Host, folder: str) -> tuple[ArrayMember, ...] | Unknown
         return mount
     members = members_below(host, mount.device) if is_on_array(host, folder) else ()
     if not members or not host.path(f"/sys/dev/block/{mount.device}/md").is_dir():
-        return Unknown(f"{folder} is no plain partition, and no array as a whole")
+        return Unknown(f"{folder} is neither a plain partition nor a whole array")
     why = _against_array(members[0])
     if why:
-        return Unknown(f"{folder} is no plain partition: {why}")
+        return Unknown(f"{folder} is not a plain partition: {why}")
     whole = tuple(member for member in members if member.is_in_sync and member.is_partition)
     return whole or Unknown(f"{folder} is on {members[0].array}: no partition of it is in sync")
 

@@ -255,7 +255,7 @@ class Grub(Loader):
                 "the known-good is not the first entry: what sorts before 09_trialboot?"
             )
         if menu.sets_default:
-            raise LoaderError(f"{menu.sets_default} sets the default whatever is to boot once")
+            raise LoaderError(f"{menu.sets_default} sets the default, and overrides the one-shot")
         if menu.default_spec != SAVED:
             raise LoaderError(
                 f"GRUB_DEFAULT is «{menu.default_spec}», not saved: a file in /etc/default/grub.d "

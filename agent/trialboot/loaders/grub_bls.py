@@ -167,7 +167,7 @@ class GrubBls(Loader):
             below = path.removeprefix("/boot") if path.startswith("/boot/") else ""
             if entry.id != KNOWN_GOOD and below and entry.kernel.endswith(below):
                 return entry.kernel.removesuffix(below)
-        raise LoaderError("no entry of the menu tells what GRUB calls /boot")
+        raise LoaderError("no entry of the menu shows what GRUB calls /boot")
 
     # --- checks
 

@@ -68,8 +68,8 @@ def _in_settings(host: Host) -> Iterator[str]:
         text = read_text(host.path(path), path, limit=FILE_LIMIT)
         if word := "" if isinstance(text, Unknown) else copied_word(text):
             yield (
-                f"{path} has «{word}», which is for the known-good's own entry: delete such words "
-                "there, because each new kernel gets them"
+                f"{path} has «{word}», which is for the known-good's own entry: delete such "
+                "arguments there, because each new kernel gets them"
             )
 
 
@@ -82,5 +82,5 @@ def _in_images(host: Host) -> Iterator[str]:
             yield (
                 f"the unified kernel image {entry.name} has «{word}», which is for the "
                 "known-good's own entry: write this host's arguments to /etc/kernel/cmdline, and "
-                "make it anew"
+                "rebuild it"
             )

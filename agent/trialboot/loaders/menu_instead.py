@@ -201,7 +201,7 @@ def _read_built_in(host: Host, path: str) -> BuiltIn | Unknown:
         size = os.fstat(file.fileno()).st_size
         sections = parse_sections(read(0, _HEAD), size, host.architecture, (SECTION,))
         if isinstance(sections, Unknown) or SECTION not in sections:
-            return Unknown(f"{path} is no image of GRUB")
+            return Unknown(f"{path} is not a GRUB image")
         return built_in(read, sections[SECTION])
 
 

@@ -156,7 +156,7 @@ def _read_script(host: Host) -> _Written | Unknown:
         )
         devicetree = " ".join(shlex.split(values.get("DEVICETREE", "")))
     except (KeyError, ValueError):
-        return Unknown(f"{KNOWN_GOOD_FILE} does not say any more what the known-good is")
+        return Unknown(f"{KNOWN_GOOD_FILE} no longer describes the known-good")
     words = commands_of(f"linux {script}")[0][1:]
     return _Written(kernel, tuple(initrds.split()), devicetree, as_command_line(words))
 

@@ -62,7 +62,7 @@ _LAST: Final = "LoaderEntryLastBooted"
 _FAT: Final = "vfat"
 _FEATURES: Final = {ENTRY_DEFAULT: _DEFAULT, ENTRY_ONE_SHOT: ONE_SHOT}
 _NOTE: Final = (
-    "systemd-boot does not tell who picked the known-good in the menu from a candidate that "
+    "systemd-boot cannot distinguish a manual choice of the known-good from a candidate that "
     "panicked: either way the candidate did not prove itself"
 )
 
@@ -131,7 +131,7 @@ class SystemdBoot(Loader):
             yield menu.waits
         for named in (each for each in menu.entries if each.id == entry):
             if is_bad(named.name):
-                yield f"«{named.name}» has no tries left: systemd-boot holds it for bad"
+                yield f"«{named.name}» has no tries left: systemd-boot considers it bad"
             if named.image is not None and has_secure_boot(self.host):
                 yield (
                     "under Secure Boot a unified image is verified as a whole: its kernel and "
@@ -151,7 +151,7 @@ class SystemdBoot(Loader):
             yield f"what this systemd-boot can do is not known: {features.why}"
         else:
             lacking = [name for bit, name in _FEATURES.items() if not features & bit]
-            yield from (f"this systemd-boot does not heed {name}" for name in lacking)
+            yield from (f"this systemd-boot does not support {name}" for name in lacking)
         yield from self._against_partition()
 
     def _against_variables(self) -> Iterator[str]:
@@ -172,7 +172,7 @@ class SystemdBoot(Loader):
         if isinstance(mount, Unknown):
             yield f"the file system of {folder} is not known: {mount.why}"
         elif mount.place != folder or mount.file_system != _FAT:
-            yield f"{folder} is no mounted partition that systemd-boot reads"
+            yield f"{folder} is not a mounted partition that systemd-boot reads"
         elif started := started_from(self.host):
             yield f"systemd-boot was started from the partition {started}, which is not mounted"
 

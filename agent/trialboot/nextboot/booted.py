@@ -58,7 +58,7 @@ def _find_booted_set(context: NextBootContext, trial: Trial) -> BootedSet:
     kept = known(bootsets.load(context.host, Fingerprint(fingerprint)))
     detail, runs = known(read_kept(context, kept)), context.kernel
     if kept.release != runs.release:
-        raise HostError(f"{runs.release} runs with the words of the kept {kept.release}")
+        raise HostError(f"{runs.release} runs with the command line of the kept {kept.release}")
     if detail.build and detail.build != parse_build(runs.version):
         raise HostError(f"another build of {runs.release} runs than the kept one")
     return _booted_set(context, KNOWN_GOOD, detail)
@@ -131,11 +131,11 @@ def _changed_since_boot(context: NextBootContext, entry: MenuEntry, detail: Boot
         if isinstance(place, Unknown):
             return place.why
         if context.host.path(place).stat().st_ctime > context.kernel.boot_time:
-            return f"{place} has changed since this boot; the next boot will tell"
+            return f"{place} has changed since this boot; a reboot makes it known"
     modules_now = try_read(lambda: module_files(context, context.kernel.release))
     for name, tree in (("firmware", detail.firmware), ("module", modules_now)):
         if isinstance(tree, Unknown):
             return tree.why
         if tree.newest_change > context.kernel.boot_time:
-            return f"the {name} tree has changed since this boot; the next boot will tell"
+            return f"the {name} tree has changed since this boot; a reboot makes it known"
     return ""

@@ -91,7 +91,7 @@ def _changed_file(context: NextBootContext, path: str, identity: str) -> str:
     current = try_read(lambda: cached_sha256(context.host.path(path), context.cache))
     # A file that cannot be read now may still be intact.
     has_changed = isinstance(current, str) and current != identity
-    return f"{path} is not what was kept" if has_changed else ""
+    return f"{path} has changed since it was kept" if has_changed else ""
 
 
 def _initrd_damage(context: NextBootContext, good: BootSet) -> Iterator[str]:
@@ -102,7 +102,7 @@ def _initrd_damage(context: NextBootContext, good: BootSet) -> Iterator[str]:
     """
     shared = try_read(lambda: ownfiles.shared_initrds(context.host, good.fingerprint))
     for path in () if isinstance(shared, Unknown) else shared:
-        yield f"the kept {path.name} has another name, and dracut writes over it"
+        yield f"the kept {path.name} is hard-linked to a file that dracut overwrites"
     # GRUB pads each initrd.
     if isinstance(context.menu, Menu) and context.menu.loader == SYSTEMD_BOOT:
         misplaced = try_read(lambda: secondinitrd.is_misplaced(context.host, good.fingerprint))
@@ -115,7 +115,7 @@ def _changed_firmware(context: NextBootContext, good: BootSet, base: BootDetail 
         return f"{folder} is gone"
     if isinstance(base, Unknown) or tree_identity(base.firmware) == good.firmware:
         return ""
-    return "the kept firmware files are not what was kept"
+    return "the kept firmware files have changed since they were kept"
 
 
 def _modules_damage(context: NextBootContext, good: BootSet) -> Iterator[str]:
@@ -150,7 +150,7 @@ def _menu_damage(context: NextBootContext, good: BootSet) -> tuple[str, ...]:
         return ()
     if menu.known_good != good.fingerprint:
         if any(entry.id == KNOWN_GOOD for entry in menu.entries):
-            return ("its boot entry does not say any more which boot set it starts",)
+            return ("its boot entry no longer names its boot set",)
         return ("the boot menu has no entry for the known-good any more",)
     against = against_default(menu)
     default = () if isinstance(against, Unknown) else (against,)

@@ -124,7 +124,7 @@ class Machines:
                 return report
             if self._host.monotonic() - began >= guest.seconds:
                 return Unknown(f"this host had no time for {files.release} in a virtual machine")
-            why = f"{report.why}: {last_words(self._read('console')) or 'no word came from it'}"
+            why = f"{report.why}: {last_words(self._read('console')) or 'no console output'}"
         return Unknown(f"{files.release} in the virtual machine: {why}")
 
     def try_initrd(self, files: EntryFiles | Unknown, root: RootDisk | Unknown) -> InitrdTest:

@@ -86,5 +86,5 @@ def _changed_since_boot(context: NextBootContext, programs: BootPrograms) -> str
         files.append(f"{programs.modules.folder}/normal.mod")
     for file in files:
         if context.host.path(file).stat().st_ctime > context.kernel.boot_time:
-            return f"{file} has changed since this boot; the next boot will tell"
+            return f"{file} has changed since this boot; a reboot makes it known"
     return ""

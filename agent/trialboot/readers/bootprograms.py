@@ -64,7 +64,7 @@ def read_is_signed(host: Host, path: str) -> bool | Unknown:
             headers = pe.parse_headers(file.read(pe.HEAD))
     except OSError as error:
         return Unknown(f"{path}: {error.strerror}")
-    return headers.is_signed if headers else Unknown(f"{path} is no program for UEFI")
+    return headers.is_signed if headers else Unknown(f"{path} is not a UEFI program")
 
 
 def _is_verified(host: Host) -> bool:

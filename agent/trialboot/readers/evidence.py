@@ -33,7 +33,7 @@ def _flags(host: Host) -> Iterator[str]:
         except FileNotFoundError:
             continue
         except OSError as error:
-            yield f"{flag} cannot be looked at: {error.strerror}"
+            yield f"{flag} cannot be examined: {error.strerror}"
             continue
         # /var/run is a link to /run nearly everywhere.
         if not any(os.path.samestat(status, other) for other in seen):

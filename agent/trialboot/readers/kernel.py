@@ -61,7 +61,7 @@ def read_kernel(host: Host) -> Kernel | Unknown:
 def parse_kernel(*, version: str, command_line: str, boot: str, stat: str) -> Kernel | Unknown:
     """Parse `/proc/version`, `cmdline`, `boot_id` and `stat` (its line btime)."""
     if max(map(len, (version, command_line, boot))) > _MAX_TEXT:
-        return Unknown("/proc tells more of the kernel than any kernel does")
+        return Unknown("the kernel information in /proc is too long")
     release = _RELEASE.match(version)
     if not release:
         return Unknown("/proc/version does not begin with «Linux version RELEASE»")

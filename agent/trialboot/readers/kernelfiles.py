@@ -77,7 +77,7 @@ def read_options(host: Host, release: str) -> tuple[tuple[str, str], ...] | Unkn
     dracut's layout is used.
     """
     if not release or "/" in release or "\0" in release:
-        return Unknown(f"{release!r} is no release of a kernel")
+        return Unknown(f"{release!r} is not a kernel release")
     places = (
         f"/boot/config-{release}",
         f"/usr/lib/modules/{release}/config",

@@ -136,7 +136,7 @@ def parse_loaded(text: str) -> dict[str, tuple[int, tuple[str, ...]]]:
         columns = [*line.split(), "", "", "", ""]
         name, references, users = columns[0], columns[2], columns[3]
         if "/" in name or name in {".", ".."}:
-            raise HostError(f"/proc/modules: {name!r} is no module's name")
+            raise HostError(f"/proc/modules: {name!r} is not a module name")
         if name:
             count = _COUNT.fullmatch(references)
             others = tuple(user for user in users.split(",") if user not in {"", "-"})
@@ -217,7 +217,7 @@ def _text(host: Host, path: str) -> str:
     with errors_as(HostError, path):
         raw = read_whole(host.path(path), MOST)
     if b"\0" in raw:
-        raise HostError(f"{path} is damaged: it is no text")
+        raise HostError(f"{path} is damaged: it is not text")
     return raw.decode(errors="replace")
 
 
@@ -260,7 +260,7 @@ def _attribute(path: str) -> bytes:
 def _read_in_tree(folder: str, cache: Cache, name: str, path: str) -> ModuleFile | Unknown:
     """Read the file of a module, whose path is relative to the folder of its kernel's tree."""
     if path.startswith("/") or ".." in path.split("/"):
-        return Unknown("it lies outside of the kernel's tree")
+        return Unknown("it is outside the kernel's tree")
     try:
         return _read_cached(f"{folder}/{path}", cache, name, path)
     except HostError as error:
@@ -291,7 +291,7 @@ def _read_cached(place: str, cache: Cache, name: str, path: str) -> ModuleFile |
 def _read_file(descriptor: int, status: os.stat_result, ending: str) -> ModuleFile | Unknown:
     """Read an open module file. Raises `OSError`, and `HostError` if it cannot be unpacked."""
     if not stat.S_ISREG(status.st_mode):
-        return Unknown("it is no regular file")
+        return Unknown("it is not a regular file")
     if status.st_size > MOST:
         return Unknown(f"it has more than {MOST >> 20} MiB")
     unpack = _UNPACK.get(f".{ending}")
@@ -344,7 +344,7 @@ def _modaliases(top: str) -> Iterator[str]:
     while waiting:
         folder, below, depth = waiting.pop()
         if depth == 0:
-            raise OSError(errno.ELOOP, "devices lie deeper than any machine has them", folder)
+            raise OSError(errno.ELOOP, "devices are nested too deeply", folder)
         for entry in _entries(folder, is_top=folder == top):
             name = entry.name
             if entry.is_dir(follow_symlinks=False):

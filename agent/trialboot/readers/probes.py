@@ -84,7 +84,7 @@ def _run(probe: Callable[[], None]) -> Accepted | RefusedProgram | Unknown:
     except ProgramRefusedError as error:
         lines = [line for line in error.log.splitlines() if line.strip()]
         if not lines:
-            return Unknown(f"the kernel said {error.strerror}, and its verifier nothing")
+            return Unknown(f"the kernel said {error.strerror}, and its verifier logged nothing")
         word = errno.errorcode.get(error.errno or 0, str(error.errno))
         return RefusedProgram(program="probe", error=word, log=last_lines(lines))
     except OSError as error:
@@ -139,7 +139,7 @@ def _refusal_of_mark(host: Host) -> str:
         raise HostError(answer[0])
     other = _add_rule(host, _CONTROL_RULE)
     if other:
-        raise HostError(f"it takes no other rule either: {other[0]}")
+        raise HostError(f"it accepts no other rule either: {other[0]}")
     return line
 
 
@@ -155,4 +155,4 @@ def _add_rule(host: Host, rule: tuple[str, ...]) -> list[str]:
         return []
     if ran.code is None:
         raise HostError(f"it took more than {_RULE_SECONDS:.0f} s")
-    return ran.output.decode(errors="replace").splitlines() or [f"it ended with {ran.code}"]
+    return ran.output.decode(errors="replace").splitlines() or [f"it exited with {ran.code}"]

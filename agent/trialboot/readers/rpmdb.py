@@ -72,7 +72,7 @@ def parse_rows(rows: Iterable[tuple[Any, ...]]) -> tuple[Package, ...] | Unknown
         if number > _MAX_PACKAGES:
             return Unknown(f"it has more than {_MAX_PACKAGES} packages")
         if not isinstance(header, bytes):
-            return Unknown("a header is too large, or is none")
+            return Unknown("a header is too large or invalid")
         package = parse_header(header)
         if isinstance(package, Unknown):
             return package

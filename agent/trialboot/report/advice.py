@@ -68,7 +68,7 @@ def _for_fleet(state: Mapping[str, Any]) -> str:
 
 def _on_trial(state: Mapping[str, Any]) -> str:
     if not state["verdict"]:
-        return f"{NOTHING} yet; the verdict is being found"
+        return f"{NOTHING} yet; the verdict is pending"
     return (
         f"{NOTHING}: it is judged again. Or decide: «trialboot bless REASON» or "
         "«trialboot roll-back REASON»"

@@ -42,11 +42,11 @@ def fleet_lines(state: Mapping[str, Any], age: str) -> list[str]:
         last = [f"Tried here last: {parts}", *_entry_lines(fleet)] if parts else []
         return ["No change waits here.", *last, f"Asked {age} ago."]
     lines = [parts, *_entry_lines(fleet)] if parts else []
-    whose = ":" if fleet["answer"] == Answer.GO else ", by the operator's word, although"
+    whose = ":" if fleet["answer"] == Answer.GO else ", by the operator's decision, although"
     reboot = next_boot(state) if waits else f"A reboot tries it{whose} {fleet['why']}."
     for entry in fleet["entries"][:MOST_LINES]:  # its reason is already on its own line
         reboot = reboot.replace(f": {entry['why']}", "") if entry["why"] else reboot
-    alone = ["«trialboot go-alone REASON» tries it here all the same."] if waits else []
+    alone = ["«trialboot go-alone REASON» tries it here anyway."] if waits else []
     return [*lines, reboot, *alone, f"Asked {age} ago; each reboot asks again."]
 
 
@@ -69,7 +69,7 @@ def _entry_lines(fleet: Mapping[str, Any]) -> Iterator[str]:
     """Yield a line for each node's entry, the worst first, and a count of those not listed."""
     listed = fleet["entries"][:MOST_LINES]
     if not listed and fleet["answer"] != Answer.AWAY:
-        yield "  no other node has said anything of it"
+        yield "  no other node has reported on it"
     width = max((len(entry["node"]) for entry in listed), default=0)
     for entry in listed:
         word, node = _WORDS[entry["says"]], entry["node"]

@@ -280,7 +280,7 @@ METRICS: Final = (
     ),
     Metric(
         "trialboot_trouble",
-        "Things that went wrong and need a look",
+        "Problems that need attention",
         lambda state: len(state["trouble"]),
     ),
     Metric(

@@ -100,7 +100,7 @@ def _verdict_lines(state: Mapping[str, Any]) -> list[str]:
     if not verdict:
         progress = f"; {state['progress']}" if state.get("progress") else ""
         return [f"verdict: none on this boot yet{progress}"]
-    renewed = "; a new one is being found" if state.get("verifying") else ""  # not in older states
+    renewed = "; a new one is pending" if state.get("verifying") else ""  # not in older states
     reasons, evidence = verdict["reasons"], verdict["evidence"]
     more = len(reasons[MOST_REASONS:]) + len(evidence[1:])
     return [
@@ -225,7 +225,7 @@ def _arming_lines(state: Mapping[str, Any]) -> list[str]:
 
 def _armed_lines(state: Mapping[str, Any]) -> list[str]:
     if waits_for_fleet(state):
-        return ["What other nodes say of it: «trialboot fleet»"]
+        return ["What other nodes report: «trialboot fleet»"]
     if state["next"]["loads"] is None:
         return []  # whether it is a trial, and what is the default, is not known
     good = named(state["known_good"])
@@ -261,7 +261,7 @@ def _refused_lines(state: Mapping[str, Any]) -> list[str]:
     if not refused["objections"]:
         return lines
     head = "It is not tried, because a pre-check failed" if state["pinned"] else UNPINNED
-    allow = [] if lines or not state["pinned"] else ["  «trialboot allow» tries it all the same."]
+    allow = [] if lines or not state["pinned"] else ["  «trialboot allow» tries it anyway."]
     return [*lines, *_block(head, refused["objections"]), *allow]
 
 

@@ -41,7 +41,9 @@ def without_names(value: Any) -> Any:
 def age_lines(host: Host, state: Mapping[str, Any]) -> list[str]:
     """Return why the state is stale: the daemon is not running, or has only just started."""
     if not is_daemon_away(host):
-        before = "trialbootd has not looked at this boot yet: so it was in the last one."
+        before = (
+            "trialbootd has not looked at this boot yet: this is the state of the previous one."
+        )
         return [before, ""] if _is_of_another_boot(host, state) else []
     age = age_of(host, state["at"])
     if is_shutting_down(host):

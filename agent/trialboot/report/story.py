@@ -46,7 +46,7 @@ def _brought_lines(state: Mapping[str, Any]) -> Iterator[str]:
     by = f"by {brought['user']}" if brought["user"] else ""
     origin = ", ".join(part for part in (brought["command"], by) if part)
     run = f"{brought['manager']} ({origin})" if origin else brought["manager"]
-    hold = f"; «{brought['hold']}» keeps others like it away" if brought["hold"] else ""
+    hold = f"; «{brought['hold']}» holds back such updates" if brought["hold"] else ""
     yield f"  it came with {run}, {to_the_minute(brought['time'])}{hold}"
 
 

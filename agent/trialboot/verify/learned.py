@@ -21,9 +21,9 @@ from trialboot.writers import store
 
 LOST: Final = (
     "what this node's network promises is lost, and there is no copy ({why}): no boot is found "
-    "sound and nothing is learned, because a broken network would look whole. End a trial with "
+    "sound and nothing is learned, because a broken network would look healthy. End a trial with "
     "«trialboot bless REASON» or «trialboot roll-back REASON»; then, while the network is as it "
-    "should be, «trialboot contract --forget»: the next sound verdict learns anew"
+    "should be, «trialboot contract --forget»: the next sound verdict learns a new one"
 )
 
 

@@ -50,7 +50,7 @@ _MEM_AVAILABLE: Final = regex(r"^MemAvailable: +(\d+) kB$", re.MULTILINE)
 
 
 def _read_loaded() -> tuple[LoadedProgram, ...]:
-    with errors_as(HostError, "the loaded programs cannot be walked"):
+    with errors_as(HostError, "the loaded programs cannot be listed"):
         return read_loaded()
 
 

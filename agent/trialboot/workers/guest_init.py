@@ -93,5 +93,5 @@ def _run(host: Host, name: str, command: tuple[str, ...]) -> Done:
         return Done(name=name, why=str(error))
     if ran.code == 0:
         return Done(name=name)
-    message = ran.output.decode(errors="replace").strip() or f"it ended with {ran.code}"
+    message = ran.output.decode(errors="replace").strip() or f"it exited with {ran.code}"
     return Done(name=name, why=message)

@@ -99,7 +99,7 @@ def _transfer(sender: socket.socket, receiver: socket.socket) -> None:
             break
         arrived += piece
     if arrived != _DATA:
-        raise HostError("other data arrives than was sent")
+        raise HostError("the data received differs from the data sent")
 
 
 if __name__ == "__main__":

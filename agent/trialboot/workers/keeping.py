@@ -53,7 +53,7 @@ def _keep_with_room(
         others = [each for each in bootsets.kept(host) if each not in needed]
         if not others:
             raise
-        complain(f"{error}; the boot set {shown(others[0])} goes")
+        complain(f"{error}; deleting the boot set {shown(others[0])}")
         bootsets.drop(host, others[0], cache)
         _keep_with_room(host, loader, boot_set, sources, cache)
 

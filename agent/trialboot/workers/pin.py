@@ -1,4 +1,4 @@
-"""trialboot-pin.service: the only process that writes to the boot loader and the vault.
+"""trialboot-pin.service: writes to the boot loader and the vault on behalf of the daemon.
 
 It performs the first loader and vault actions of the stored decision, and nothing else. It may run
 twice for the same actions.
@@ -130,9 +130,9 @@ def _clean_entries(host: Host) -> None:
     """
     try:
         for entry in inherited.clean_entries(host):
-            complain(f"{entry}: removed words of the known-good's own entry")
+            complain(f"{entry}: removed arguments inherited from the known-good")
     except LoaderError as error:
-        complain(f"it still has words of the known-good's own entry: {error}")
+        complain(f"it still has arguments inherited from the known-good: {error}")
 
 
 def _unlink_initrds(host: Host, trial: Trial) -> None:
@@ -265,7 +265,7 @@ def _repair(host: Host, loader: Loader, boot_set: BootSet, cache: Cache) -> None
     try:
         bootsets.verify(host, boot_set.fingerprint)
     except VaultError as error:
-        complain(f"{error}: the boot set {shown(boot_set.fingerprint)} is kept anew")
+        complain(f"{error}: the boot set {shown(boot_set.fingerprint)} is kept again")
         keep_anew(host, loader, boot_set, cache, str(error))
         bootsets.verify(host, boot_set.fingerprint)
     with ExitStack() as stack:

@@ -48,7 +48,7 @@ def work(
             return
         _delete_one_shot(host, token, unstage)
     except OSError as error:
-        raise HostError(f"an ordinary reboot: kexec takes no candidate: {error}") from error
+        raise HostError(f"an ordinary reboot: kexec cannot load the candidate: {error}") from error
     service.tell("the candidate is staged: this reboot starts it by kexec")
 
 

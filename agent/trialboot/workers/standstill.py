@@ -33,10 +33,10 @@ def work(host: Host) -> None:
     """Announce the reboot, wait, and reboot; or print why there is no reboot."""
     why = _why_stay(host)
     if why:
-        service.tell(f"this boot stands still, and trialboot does nothing: {why}")
+        service.tell(f"this boot is stuck, and trialboot does nothing: {why}")
         return
     service.tell(
-        f"this boot is a trial, and it stands still: in {GRACE:.0f} s the machine reboots "
+        f"this boot is a trial, and it is stuck: in {GRACE:.0f} s the machine reboots "
         f"into the known-good. To stay here: systemctl stop {UNIT}"
     )
     host.sleep(GRACE)

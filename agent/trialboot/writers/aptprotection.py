@@ -36,7 +36,7 @@ def protect(host: Host, release: str) -> None:
     if not host.path(FOLDER).is_dir():
         return
     if not _RELEASE.fullmatch(release):
-        raise HostError(f"«{release}» is no kernel release that apt's configuration could name")
+        raise HostError(f"«{release}» is not a kernel release that apt's configuration could name")
     path = host.path(FILE)
     with errors_as(HostError, FILE):
         content = configuration_for(release, _owners(host.path(_PACKAGE_LISTS), release))

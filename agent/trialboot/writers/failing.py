@@ -31,14 +31,14 @@ def hang(host: Host) -> None:
         (p for p in map(host.path, _CGROUPS) if (p / "init.scope/cgroup.freeze").exists()), None
     )
     if root is None:
-        raise HostError("this kernel cannot freeze systemd's control group: no hang is made")
+        raise HostError("this kernel cannot freeze systemd's control group: no hang was caused")
     first = root / "init.scope"
     _write(first / "cgroup.freeze", "1")
     until = host.monotonic() + _FREEZE_SECONDS
     while "frozen 1" not in host.read_text(f"/{(first / 'cgroup.events').relative_to(host.root)}"):
         if host.monotonic() > until:
             _write(first / "cgroup.freeze", "0")
-            raise HostError("systemd did not stop: no hang is made")
+            raise HostError("systemd did not stop: no hang was caused")
         host.sleep(0.1)
     own = host.read_text("/proc/self/cgroup").rpartition("0::/")[2].partition("/")[0].strip()
     groups = sorted(root.glob("*/cgroup.freeze"), key=lambda path: path.parent.name == own)

@@ -324,7 +324,7 @@ def test_on_a_terminal_it_asks(
     monkeypatch.setattr("sys.stdin", Terminal(answer))
     monkeypatch.setattr("sys.stderr", said)
     assert cli.main(["arm"], node.host) == code
-    assert "Arm all the same, and lower it to «panic-only»? [y/N]" in said.getvalue()
+    assert "Arm anyway, and lower it to «panic-only»? [y/N]" in said.getvalue()
     wanted = Least.PANIC_ONLY if code == 0 else Least.FULL
     assert node.config().boot.least_protection is wanted
 
@@ -419,7 +419,11 @@ CUSTOM: Final = "source $prefix/custom.cfg\n"
 @pytest.mark.parametrize(
     ("default", "custom", "why"),
     [
-        ("0", "set default=1\n", "custom.cfg beside /boot/grub/grub.cfg, line 1 sets it whatever"),
+        (
+            "0",
+            "set default=1\n",
+            "custom.cfg beside /boot/grub/grub.cfg, line 1 overrides the one-shot",
+        ),
         ("w", "menuentry 'W' --id w {\n chainloader /w\n}\n", "«w»: it starts no Linux kernel"),
         ("g", "menuentry 'G' --id g {\n linux /gone\n}\n", "«g» cannot boot: /gone is neither"),
         (

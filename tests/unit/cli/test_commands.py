@@ -89,7 +89,7 @@ def test_a_command_prints_the_reports_lines_and_asks_nobody(
 def test_status_does_not_promise_a_verdict_of_a_dead_daemon(shell: Shell) -> None:
     shell.knows(state(trial(Phase.STEADY, judged=PROVEN), verifying=True))
     assert shell.run("status") == 0
-    assert "\nverdict: sound; a new one is being found\n" in shell.out
+    assert "\nverdict: sound; a new one is pending\n" in shell.out
     (shell.root / "sys/fs/cgroup/system.slice").mkdir(parents=True)
     assert shell.run("status") == 0
     assert "\nverdict: sound\n" in shell.out
@@ -232,7 +232,7 @@ def test_may_reboot_answers_by_its_exit_code(shell: Shell) -> None:
     shell.daemon = state(trial(Phase.TRIAL), against_reboot=("this boot is on trial",))
     assert shell.run("may-reboot") == 1
     assert shell.out == (
-        "no:\n  this boot is on trial\nto do: nothing yet; the verdict is being found\n"
+        "no:\n  this boot is on trial\nto do: nothing yet; the verdict is pending\n"
     )
     assert shell.run("may-reboot", "--json") == 1
     found = json.loads(shell.out)
@@ -342,7 +342,7 @@ def test_a_file_that_cannot_be_written_is_named(node: Shell) -> None:
 def test_what_is_no_port_is_refused(shell: Shell, port: str) -> None:
     with pytest.raises(SystemExit):
         shell.run("run", f"--port={port}")
-    assert "is no port: 0 to 65535" in shell.err
+    assert "is not a port from 0 to 65535" in shell.err
 
 
 @pytest.mark.parametrize(
@@ -354,7 +354,7 @@ def test_what_is_no_port_is_refused(shell: Shell, port: str) -> None:
         ),
         (
             Trial(report_only="not JSON"),
-            "trialboot starts anew on this host; «trialboot status» shows",
+            "trialboot starts afresh on this host; «trialboot status» shows",
         ),
         (trial(Phase.STEADY), "nothing has failed here: there is nothing to retry\n"),
     ],

@@ -129,7 +129,7 @@ def test_programs_that_are_not_run_are_told(tmp_path, capsys):
     for path in (check, notifier):
         host.path(path).chmod(0o755)
     assert show_or_check(host, check=True, as_json=False) == 78
-    assert capsys.readouterr().err.startswith(f"{check}:1: it has the line ends of Windows: sed")
+    assert capsys.readouterr().err.startswith(f"{check}:1: it has Windows line endings: sed")
     host.path(check).write_text("#!/bin/sh\n")
     assert show_or_check(host, check=True, as_json=False) == 0
     assert capsys.readouterr().out == f"no mistake in {check}, {notifier}\n"

@@ -83,4 +83,4 @@ def test_who_is_not_root_is_told_so(shell: Shell, monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     for command in ("arm", "disarm"):
         assert shell.run(command) == HostError.exit_code
-        assert "only root may do that: the same with sudo" in shell.err
+        assert "only root may do that: run it with sudo" in shell.err

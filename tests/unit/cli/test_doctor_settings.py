@@ -47,7 +47,7 @@ class Machine(Shell):
     def _run(self, argv: Sequence[str], **_: object) -> str:
         self.ran.append(argv[0])
         if argv[0] == self.refuse:
-            raise HostError(f"«{argv[0]}» ended with 1")
+            raise HostError(f"«{argv[0]}» exited with 1")
         if argv[0] == "grub-mkconfig":
             self.write(argv[2], PLAIN if self.obeys and self.has(PANIC) else BARE)
         return ""
@@ -96,7 +96,7 @@ def test_what_does_not_come_out_is_taken_back(machine: Machine) -> None:
 def test_where_the_menu_cannot_be_made_nothing_has_changed(machine: Machine, command: str) -> None:
     machine.refuse = command
     assert machine.cli("--set", "panic") == 74
-    assert f"«{command}» ended with 1" in machine.err
+    assert f"«{command}» exited with 1" in machine.err
     assert not machine.has(PANIC)
     assert machine.menu() == BARE
 

@@ -69,7 +69,7 @@ def test_the_host_reboots_once_the_boot_loader_is_ready(node: Node) -> None:
 def test_without_a_yes_nothing_is_done(node: Node) -> None:
     assert node.run() == 74
     assert node.asked == []
-    assert "nothing was done; --yes goes on" in node.err
+    assert "nothing was done; --yes skips" in node.err
 
 
 @pytest.mark.parametrize(
@@ -104,7 +104,7 @@ def test_it_says_why_there_is_no_drill(
     node.knows(armed(made, **other))
     assert node.run("--yes") == 74
     assert node.asked == []
-    assert f"trialboot: no drill is made: {why}" in node.err
+    assert f"trialboot: no drill was started: {why}" in node.err
 
 
 def test_what_the_daemon_refuses_is_not_announced(node: Node) -> None:

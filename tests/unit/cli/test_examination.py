@@ -77,7 +77,7 @@ def test_the_known_good_is_hashed_where_it_lies(tmp_path: Path) -> None:
     kept = look(host).kept
     assert isinstance(kept, Kept)
     assert isinstance(kept.damage, tuple)
-    assert "vmlinuz is not what was kept" in kept.damage[0]
+    assert "vmlinuz has changed since it was kept" in kept.damage[0]
 
 
 def test_a_known_good_that_cannot_be_looked_at_is_not_taken_for_whole(tmp_path: Path) -> None:

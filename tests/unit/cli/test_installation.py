@@ -71,7 +71,7 @@ class Machine:
         line = " ".join(argv)
         self._note(line)
         if self.refused and self.refused in line:
-            raise HostError(f"«{line}» ended with 1: not now")
+            raise HostError(f"«{line}» exited with 1: not now")
         if argv == (REMOVE,):
             remove_local_files(self.root)
         return ""
@@ -205,7 +205,7 @@ def test_a_dry_run_writes_nothing(machine: Machine, capsys: pytest.CaptureFixtur
     [
         ({"python": "/root/venv/bin/python3"}, "/root/venv/bin/python3 is closed to services"),
         ({"base": "/home/a/.local/python3.12"}, "is closed to services"),
-        ({"python": "/opt/a b/bin/python3"}, "cannot stand in a unit"),
+        ({"python": "/opt/a b/bin/python3"}, "cannot be used in a unit"),
         ({"files": Path("/nowhere")}, "has no files"),
     ],
 )

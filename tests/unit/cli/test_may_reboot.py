@@ -73,7 +73,7 @@ def test_what_is_no_length_of_time_is_wrong_usage() -> None:
     with pytest.raises(SystemExit) as ended:
         daemon.run("may-reboot", "--wait", "soon")
     assert (ended.value.code, daemon.questions) == (2, 0)
-    assert "soon is no length of time" in daemon.err
+    assert "soon is not a duration" in daemon.err
 
 
 # --- what the fleet says by now -----------------------------------------------------------------

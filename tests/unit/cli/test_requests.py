@@ -29,7 +29,7 @@ def test_without_a_terminal_nothing_is_done_unless_yes_is_said(shell: Shell) -> 
     assert shell.asked == []
     assert shell.err == (
         "No change will be tried on this host until «trialboot release»; it boots what it boots "
-        "now.\ntrialboot: nothing was done; --yes goes on without a question\n"
+        "now.\ntrialboot: nothing was done; --yes skips the question\n"
     )
 
 
@@ -80,7 +80,7 @@ def test_a_blessing_says_what_the_verdict_was(
 ) -> None:
     shell.knows(state(trial(Phase.TRIAL, running=NEW, judged=judged)))
     assert shell.run("bless", "I looked") == 74
-    assert shell.err.startswith(f"6.1-new will be the known-good on your word; {told}.\n")
+    assert shell.err.startswith(f"6.1-new will be the known-good by your decision; {told}.\n")
 
 
 @pytest.mark.parametrize("yes", [["--yes"], []])
@@ -132,7 +132,7 @@ def test_a_wrong_end_is_told_before_anything_is_done(shell: Shell) -> None:
     assert shell.run("hold", "--until", "2020-01-01T00:00", "--yes", "freeze") == 74
     assert "--until: 2020-01-01T00:00 has passed" in shell.err
     assert shell.run("hold", "--until", "9999-12-31T23:59-05:00", "--yes", "freeze") == 74
-    assert "--until: no clock shows that" in shell.err
+    assert "--until: the time is out of range" in shell.err
     assert shell.calls == []
 
 

@@ -63,7 +63,7 @@ def test_what_was_not_learned_or_cannot_be_read_is_said() -> None:
     assert contract_lines(None, Amendments())[0].startswith("Nothing was learned yet")
     locked = Unknown("contracts.json: [Errno 13] Permission denied: 'contracts.json'")
     assert contract_lines(locked, Amendments()) == [
-        "Only root may read the contract: the same with sudo."
+        "Only root may read the contract: run it with sudo."
     ]
     told = contract_lines(Unknown("contracts.json: not JSON"), Amendments())
     assert told[0] == "The contract cannot be read: contracts.json: not JSON."

@@ -168,7 +168,7 @@ def test_a_certificate_that_expires_on_an_open_connection_is_read_anew(
     with Api(host) as api:
         api.get(NODE)
         server.skew = timedelta(days=2)
-        with pytest.raises(ClusterAwayError, match=r"401: Unauthorized.*read anew"):
+        with pytest.raises(ClusterAwayError, match=r"401: Unauthorized.*was reloaded"):
             api.get(NODE)
         kubelet.rotate(host, keys, name="client")
         assert api.get(NODE)["kind"] == "Node"

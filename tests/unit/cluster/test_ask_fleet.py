@@ -39,7 +39,7 @@ class Down:
     def _run(self, argv, **_):
         assert argv == ["systemctl", "list-jobs", "--no-legend", "reboot.target"]
         if not self.jobs:
-            raise HostError("«systemctl» ended with 1")
+            raise HostError("«systemctl» exited with 1")
         return self.jobs
 
     def asks(self):
@@ -120,7 +120,7 @@ def test_on_the_operators_word_a_node_goes_alone_and_says_so(alone, server, othe
     server.add_board({"node.worker-1": entry_text(says("worker-1", others))})
     asked = alone.asks()
     assert asked.permission.answer is Answer.GO
-    assert "by the operator's word, although" in asked.permission.why
+    assert "by the operator's decision, although" in asked.permission.why
     assert "worker-1" in asked.permission.why
     assert said(server).said is Said.TRYING
     assert store.load_membership(alone.host).claim.candidate == NEW
@@ -246,7 +246,7 @@ def test_only_a_reboot_asks_and_an_older_answer_is_gone(down, server, jobs):
 
 def test_what_cannot_be_told_for_a_reboot_has_no_permission(down, server):
     down.jobs = ""
-    with pytest.raises(HostError, match="no permission is asked for: «systemctl» ended with 1"):
+    with pytest.raises(HostError, match="no permission is asked for: «systemctl» exited with 1"):
         down.asks()
     assert (down.answer(), sent(server)) == (None, [])
 

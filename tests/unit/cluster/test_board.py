@@ -63,7 +63,7 @@ ODD: dict[str, dict[str, Any]] = {
     "no metadata": {"metadata": None},
     "metadata that are no table": {"metadata": "x"},
     "no version": {"metadata": {}},
-    "a version that is no text": {"metadata": {"resourceVersion": 1}},
+    "a version that is not a string": {"metadata": {"resourceVersion": 1}},
     "data that are no table": {"data": ["x"]},
     "data that are no text": {"data": {"gate": {}}},
 }
@@ -91,7 +91,7 @@ def test_only_the_api_server_can_say_that_there_is_no_board(
     api: Api, server: ApiServer, page: Refused
 ) -> None:
     server.fail_next(404, answer=page)
-    with pytest.raises(ClusterAwayError, match="no API server"):
+    with pytest.raises(ClusterAwayError, match="other than an API server"):
         read_board(api)
 
 

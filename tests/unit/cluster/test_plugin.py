@@ -280,7 +280,7 @@ def test_a_program_that_takes_too_long_is_ended(eks: Host, clock: Clock) -> None
 
 def test_a_program_that_is_missing_is_named(eks: Host) -> None:
     eks.path(AWS).unlink()
-    with pytest.raises(ClusterError, match="from aws, which is no program in /usr/local/sbin:"):
+    with pytest.raises(ClusterError, match="from aws, which is not a program in /usr/local/sbin:"):
         get(eks)
 
 
@@ -298,13 +298,16 @@ def credential(**status: Any) -> str:
         ('{"kind": "Status"}', "no ExecCredential"),
         (credential(token=SECRET).replace("v1beta1", "v1"), f"not answered in {BETA}"),
         (credential().replace("{}", "[1]"), "without a status"),
-        (credential(), "no token and no whole key pair"),
-        (credential(token=SECRET, clientKeyData=SECRET), "no whole key pair"),
-        (credential(token=[SECRET]), "a token that is no text"),
-        (credential(token=f"{SECRET}é"), "a token that is no text"),
-        (credential(token=f"{SECRET}\r\nX-Evil: 1"), "characters that no token has"),
-        (credential(token=SECRET, expirationTimestamp="soon"), "expirationTimestamp of no time"),
-        (credential(token=SECRET, expirationTimestamp="2026-01-01"), "of no time"),
+        (credential(), "neither a token nor a key pair"),
+        (credential(token=SECRET, clientKeyData=SECRET), "nor a key pair"),
+        (credential(token=[SECRET]), "a token that is not a string"),
+        (credential(token=f"{SECRET}é"), "a token that is not a string"),
+        (credential(token=f"{SECRET}\r\nX-Evil: 1"), "invalid characters"),
+        (credential(token=SECRET, expirationTimestamp="soon"), "invalid expirationTimestamp"),
+        (
+            credential(token=SECRET, expirationTimestamp="2026-01-01"),
+            "invalid expirationTimestamp",
+        ),
         (credential(clientCertificateData=SECRET, clientKeyData=SECRET), "cannot be used"),
         ("x" * 300_000, "answered more than 262144 bytes"),
     ],

@@ -185,7 +185,7 @@ def test_a_drain_in_a_trial_is_kept_and_says_how_it_ends(
         node.work(host)
     is_cordoned, told = _prove(host, server)
     assert is_cordoned
-    assert "the node stays cordoned for who drained it" in told
+    assert "the node stays cordoned for whoever drained it" in told
     assert "«kubectl uncordon node-a» ends that" in told
     delivered = store.load_delivered(host)
     assert isinstance(delivered, store.Delivered)

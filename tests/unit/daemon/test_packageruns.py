@@ -138,7 +138,7 @@ def test_a_run_whose_leader_was_killed_goes_on_while_its_dpkg_does(place: Place)
         assert runs.reconcile(outlook(), TIME) is None
         assert runs.manager == "apt"
     assert not is_running(runs)
-    assert runs.journal[-1].why.endswith("is gone and never told its end")
+    assert runs.journal[-1].why.endswith("is gone and never reported its end")
 
 
 def test_a_leader_that_stays_keeps_no_silent_run_open(place: Place) -> None:
@@ -149,7 +149,7 @@ def test_a_leader_that_stays_keeps_no_silent_run_open(place: Place) -> None:
     with held(write(place.root, DPKG)):
         assert is_running(runs)
     assert not is_running(runs)
-    assert (runs.manager, runs.journal[-1].why) == ("", "it never told its end")
+    assert (runs.manager, runs.journal[-1].why) == ("", "it never reported its end")
 
 
 def test_what_the_database_tells_is_remembered_before_its_list_is_accepted(place: Place) -> None:

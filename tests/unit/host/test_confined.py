@@ -52,9 +52,9 @@ def _grow() -> bytes:
     [
         (_raise, 20, "so it was"),
         (_die, 20, "it was ended by SIGKILL"),
-        (_leave, 20, "it ended without a word"),
+        (_leave, 20, "it exited without a result"),
         (_sleep, 0.2, "it took more than 0 s"),
-        (_grow, 20, "the memory it may have was not enough"),
+        (_grow, 20, "it exceeded its memory limit"),
         (lambda: bytes(3 << 20), 20, "its result is too large"),
     ],
 )

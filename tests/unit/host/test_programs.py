@@ -23,11 +23,11 @@ def test_output_that_is_not_utf_8_is_read_all_the_same() -> None:
 def test_a_failing_command_is_told_as_typed_with_its_last_words() -> None:
     with pytest.raises(HostError) as error:
         run_command(["sh", "-c", "echo out; echo first >&2; echo last >&2; exit 3"])
-    assert str(error.value).endswith("exit 3» ended with 3: last")
+    assert str(error.value).endswith("exit 3» exited with 3: last")
 
 
 def test_a_silent_failing_command_is_told_by_its_code() -> None:
-    with pytest.raises(HostError, match=r"^«false» ended with 1$"):
+    with pytest.raises(HostError, match=r"^«false» exited with 1$"):
         run_command(["false"])
 
 

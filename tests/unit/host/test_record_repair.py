@@ -146,7 +146,7 @@ def test_a_disk_that_takes_nothing_is_an_error_and_the_copy_is_still_read(host: 
     records.save(host, REACHED, ("a",))
     file_of(host).unlink()
     file_of(host).with_name(".reached.json.draft").mkdir()
-    with pytest.raises(StoreError, match=r"reached\.json cannot be written anew: "):
+    with pytest.raises(StoreError, match=r"reached\.json cannot be restored: "):
         record_repair.repair(host, REACHED, WORDS)
     assert records.load(host, REACHED, WORDS) == ("a",)
 

@@ -53,7 +53,7 @@ class Mkconfig:
         self.ran.append(argv[0])
         self.lines.append(" ".join(argv))
         if argv[0] == self.refuse:
-            raise HostError(f"«{argv[0]}» ended with 1")
+            raise HostError(f"«{argv[0]}» exited with 1")
         if argv[0] == "grub-mkconfig":
             draft = self.root / argv[2].lstrip("/")
             draft.write_text(self.change(self.menu(), words), encoding="utf-8")

@@ -260,12 +260,15 @@ def variables_gone(_, firmware):
         (variables_gone, "not started by UEFI"),
         (mounts("/boot/efi rw - vfat", "/boot/other rw - vfat"), "no ESP is mounted"),
         (mounts("vfat /dev/sda1 rw", "vfat /dev/sda1 ro"), "/boot/efi is mounted read-only"),
-        (mounts("vfat /dev/sda1 rw", "ext4 /dev/sda1 rw"), "/boot/efi is no ESP: ext4"),
+        (mounts("vfat /dev/sda1 rw", "ext4 /dev/sda1 rw"), "/boot/efi is not an ESP: ext4"),
         (mounts("24 22 8:1", "24 22 9:0"), "/sys/dev/block/9:0 is not there"),
         (drop("run/udev/data/b8:1"), "/run/udev/data/b8:1"),
-        (lambda n, _: n.write("/run/udev/data/b8:1", "E:A=b\n"), "udev does not tell"),
+        (lambda n, _: n.write("/run/udev/data/b8:1", "E:A=b\n"), "udev does not report"),
         (drop("boot/efi/EFI/debian/shimx64.efi"), "no EFI/debian/shimx64.efi"),
-        (lambda n, _: n.write("/sys/devices/sda/sda1/md/level", "raid1"), "no plain partition"),
+        (
+            lambda n, _: n.write("/sys/devices/sda/sda1/md/level", "raid1"),
+            "neither a plain partition",
+        ),
         (lambda _, f: f.put("BootOrder", b"odd"), "BootOrder is not made of pairs"),
     ],
 )
@@ -305,12 +308,12 @@ def test_a_block_that_is_none_is_not_written(tmp_path):
     node, firmware = uefi_node(tmp_path)
     node.write(f"/{FOLDER}/trial.env", "x" * 1025)
     carrier = BootNext(node.host, "/boot/efi")
-    with pytest.raises(LoaderError, match="no file of 1024 bytes"):
+    with pytest.raises(LoaderError, match="not a file of 1024 bytes"):
         carrier.set(OLD)
     assert firmware.get("BootNext") is None
     firmware.put("Boot0003", format_option(OURS))
     firmware.put("BootNext", format_number(3))
-    with pytest.raises(LoaderError, match="no file of 1024 bytes"):
+    with pytest.raises(LoaderError, match="not a file of 1024 bytes"):
         carrier.pending()
 
 
@@ -332,7 +335,7 @@ def test_a_menu_whose_one_shots_cannot_be_read_is_not_understood(tmp_path):
 def test_firmware_that_forgets_what_it_was_told_is_noticed(tmp_path, monkeypatch):
     node, _ = uefi_node(tmp_path)
     monkeypatch.setattr(os, "write", lambda _, content: len(content))
-    with pytest.raises(OSError, match="did not take"):
+    with pytest.raises(OSError, match="did not accept"):
         efivariables.write(node.host, "BootNext", b"12")
 
 

@@ -149,9 +149,9 @@ def untold(node):
         (lambda n: n.write("/sys/devices/md1/md/metadata_version", "1.2\n"), "has metadata 1.2"),
         (lambda n: n.write("/sys/devices/md1/md/level", "raid5\n"), "md1 is raid5"),
         (whole_disks, "no partition of it is in sync"),
-        (partition_of_an_array, "no array as a whole"),
+        (partition_of_an_array, "nor a whole array"),
         (read_only, "/boot/efi is mounted read-only"),
-        (untold, "udev does not tell"),
+        (untold, "udev does not report"),
     ],
 )
 def test_why_it_cannot_be_used(tmp_path, harm, why):

@@ -121,7 +121,7 @@ def test_an_environment_of_another_size_is_not_written(tmp_path, size):
     content = b"# GRUB Environment Block\n".ljust(size, b"#")
     (tmp_path / "boot/grub/grubenv").write_bytes(content)
     for act in (lambda g: g.make_default(OLD), Grub.forget_once, Grub.remove):
-        with pytest.raises(LoaderError, match=r"no file of 1024 bytes|more than"):
+        with pytest.raises(LoaderError, match=r"not a file of 1024 bytes|more than"):
             act(Grub(node.host))
     assert (tmp_path / "boot/grub/grubenv").read_bytes() == content
 
@@ -144,7 +144,7 @@ def test_any_environment_is_followed_or_left_alone(block):
 def test_a_failing_tool_changes_nothing(tmp_path, tool):
     node = make_node(tmp_path, refuse=tool)
     before = (tmp_path / "boot/grub/grub.cfg").read_bytes()
-    with pytest.raises(LoaderError, match="ended with 1"):
+    with pytest.raises(LoaderError, match="exited with 1"):
         install(node)
     assert (tmp_path / "boot/grub/grub.cfg").read_bytes() == before
     assert not (tmp_path / "boot/trialboot/known-good.sh").exists()
@@ -158,7 +158,7 @@ def test_a_failing_tool_changes_nothing(tmp_path, tool):
         (('set fallback="0 0"', "menuentry 'x' {\n true\n}"), "first entry"),
         (("/vmlinuz root", "/gone root"), "gone"),
         (('set fallback="0 0"', "set default=$cmdpath"), "unevaluable"),
-        (('set fallback="0 0"', "set default=0"), "whatever is to boot once"),
+        (('set fallback="0 0"', "set default=0"), "overrides the one-shot"),
     ],
 )
 def test_a_menu_that_is_not_what_we_need_is_not_put_in_place(tmp_path, spoil, why):

@@ -86,7 +86,7 @@ def test_a_block_that_cannot_be_read_is_not_known(tmp_path):
     block = tmp_path / BLOCK
     block.parent.mkdir()
     block.mkdir()
-    assert "no file of 1024 bytes" in why_not(
+    assert "not a file of 1024 bytes" in why_not(
         Kexec(node.host).has_started(started_by_kexec(TRIAL))
     )
     block.rmdir()
@@ -113,7 +113,7 @@ def test_protection_tells_what_carries_it(tmp_path):
     _, grub = raid_alone(tmp_path)
     found = protection_of(grub)
     assert (found.level, found.against_once) == (Level.PANIC_ONLY, ())
-    assert found.carrier == "kexec at the next reboot in order, which resets no device"
+    assert found.carrier == "kexec at the next clean reboot, which resets no device"
     assert f"a candidate is booted once through {found.carrier}" in found.notes
     assert against(grub, SIMPLE) == ()
 

@@ -345,7 +345,7 @@ def test_a_setting_that_cannot_be_read_is_no_setting_that_is_missing(tmp_path, p
 def test_a_variable_that_is_no_string_is_no_variable_that_is_missing(tmp_path):
     host = systemd_boot(tmp_path)
     host.write(f"{EFIVARS}/LoaderEntryOneShot-{LOADER_VENDOR}", b"\7\0\0\0a")
-    assert why(host) == f"{EFIVARS}/LoaderEntryOneShot-{LOADER_VENDOR}: it is no UTF-16"
+    assert why(host) == f"{EFIVARS}/LoaderEntryOneShot-{LOADER_VENDOR}: it is not UTF-16"
 
 
 ZFS = "1 0 0:24 / / rw - zfs rpool/ROOT/x rw\n2 1 0:30 / /boot rw - zfs bpool/BOOT/x rw\n"

@@ -127,7 +127,7 @@ def without_uuid(node):
         (lambda n: n.write("/proc/self/mountinfo", ""), "no partition is mounted on /boot/plain"),
         (lambda n: n.write("/proc/self/mountinfo", MOUNTS.replace("ext2", "xfs")), "xfs"),
         (lambda n: n.write("/proc/self/mountinfo", MOUNTS.replace("8:1", "9:0")), "md"),
-        (without_uuid, "udev tells no UUID"),
+        (without_uuid, "udev reports no UUID"),
     ],
 )
 def test_why_it_cannot_be_used(tmp_path, harm, why):
@@ -143,7 +143,7 @@ def test_why_it_cannot_be_used(tmp_path, harm, why):
 def test_without_a_uuid_grub_cannot_be_told(tmp_path):
     node = raid_node(tmp_path)
     without_uuid(node)
-    with pytest.raises(LoaderError, match="udev tells no UUID"):
+    with pytest.raises(LoaderError, match="udev reports no UUID"):
         OwnBlock(node.host, PLAIN).words()
 
 
@@ -152,7 +152,7 @@ def test_what_is_no_block_is_not_written(tmp_path, spoil):
     node, grub = on_raid(tmp_path)
     (tmp_path / TRIAL).parent.mkdir()
     spoil(tmp_path / TRIAL)
-    with pytest.raises(LoaderError, match="no file of 1024 bytes"):
+    with pytest.raises(LoaderError, match="not a file of 1024 bytes"):
         grub.boot_once(OLD)
     assert isinstance(read_menu(node.host), Unknown)
 

@@ -134,9 +134,9 @@ def test_a_script_that_makes_such_an_entry_each_time_is_told(tmp_path):
     [
         (" panic=10", " panic=10 mem=64M", "now adds «mem=64M»"),
         ("/vmlinuz", "/other", "now names other files"),
-        ("KERNEL=", "KERNEL='", "does not say any more what the known-good is"),
-        ("KERNEL=", "DEVICETREE='a\nKERNEL=", "does not say any more what the known-good is"),
-        ("KERNEL=", "THING=", "does not say any more what the known-good is"),
+        ("KERNEL=", "KERNEL='", "no longer describes the known-good"),
+        ("KERNEL=", "DEVICETREE='a\nKERNEL=", "no longer describes the known-good"),
+        ("KERNEL=", "THING=", "no longer describes the known-good"),
         ("KERNEL=", ". /etc/mine\nKERNEL=", "now has «. /etc/mine»"),
     ],
 )

@@ -121,7 +121,7 @@ def test_the_log_of_xfs_is_a_note(tmp_path):
 
 
 def test_a_journal_that_cannot_be_written_through_is_a_note():
-    assert "is not written through" in checkpoint_journal(Path("/proc"))
+    assert "could not be checkpointed" in checkpoint_journal(Path("/proc"))
 
 
 @pytest.mark.parametrize(

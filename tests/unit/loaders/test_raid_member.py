@@ -167,7 +167,7 @@ def occupied(node):
         (lambda n: (n.root / "sys/devices/sda/sda1/partition").unlink(), "is a whole disk"),
         (lambda n: n.write("/sys/devices/md0/md/dev-sda1/state", "spare\n"), "is not in sync"),
         (lambda n: n.write("/sys/devices/sda/queue/logical_block_size", "4096\n"), "4096 bytes"),
-        (lambda n: n.write("/run/udev/data/b8:1", "E:X=y\n"), "udev tells no UUID of /dev/sda1"),
+        (lambda n: n.write("/run/udev/data/b8:1", "E:X=y\n"), "udev reports no UUID of /dev/sda1"),
         (lambda n: (n.root / "run/udev/data/b8:1").unlink(), "No such file"),
         (lambda n: (n.root / "dev/sda1").unlink(), "/dev/sda1: No such file"),
         (occupied, "in the boot sectors of /dev/sda1: «Old bytes in a RAID member» in one-sho"),

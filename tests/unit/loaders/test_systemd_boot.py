@@ -219,7 +219,7 @@ def test_an_entry_that_would_not_be_the_one_that_boots_is_taken_back(tmp_path):
     host.write("/boot/efi/trialboot/x", "kernel")
     twin = host.write(f"/boot/efi/loader/entries/{KNOWN_GOOD}+3.conf", "linux /trialboot/x\n")
     words = (f"{BOOT_WORD}={other.fingerprint}",)
-    with pytest.raises(LoaderError, match="as it was"):
+    with pytest.raises(LoaderError, match="left unchanged"):
         loader.install(KeptBoot(boot_set=other, kernel=kernel, words=words))
     twin.unlink()
     assert loader.state().known_good == kept.fingerprint
@@ -248,7 +248,7 @@ def test_what_was_before_us_and_cannot_be_read_is_not_guessed(tmp_path):
 def test_a_folder_of_the_root_file_system_is_no_boot_partition(tmp_path):
     host = controlled_systemd_boot(tmp_path)
     host.write("/proc/self/mountinfo", "22 1 8:2 / / rw - ext4 /dev/sda2 rw\n")
-    with pytest.raises(LoaderError, match="no mounted partition"):
+    with pytest.raises(LoaderError, match="not a mounted partition"):
         install(host)
 
 
@@ -315,11 +315,11 @@ def mounts(old, new):
     [
         (unset("LoaderInfo"), "not by UEFI"),
         (unset("LoaderFeatures"), "not known: LoaderFeatures"),
-        (features(0b0100), "heed LoaderEntryOneShot"),
-        (features(0b1000), "heed LoaderEntryDefault"),
+        (features(0b0100), "support LoaderEntryOneShot"),
+        (features(0b1000), "support LoaderEntryDefault"),
         (mounts("efivarfs rw", "efivarfs ro"), "mounted read-only"),
         (mounts(EFIVARS, "/x"), "is not mounted"),
-        (mounts("vfat", "ext4"), "no mounted partition"),
+        (mounts("vfat", "ext4"), "not a mounted partition"),
     ],
 )
 def test_a_one_shot_that_cannot_be_relied_on_protects_nothing(tmp_path, spoil, why):
@@ -353,7 +353,7 @@ def test_a_panic_and_a_hang_count_as_with_any_loader(tmp_path):
     found = protection_of(SystemdBoot(folder_host(tmp_path, call=lambda *_: 30_000_000)))
     early = "no watchdog is armed in the initrd: a hang before systemd waits"
     assert (found.level, found.reasons) == (Level.PANIC_ONLY, (early,))
-    assert "picked the known-good in the menu" in found.notes[0]
+    assert "a manual choice of the known-good" in found.notes[0]
 
 
 # --- unified images -----------------------------------------------------------------------------

@@ -141,7 +141,7 @@ def test_a_guest_that_says_nothing_is_started_three_times_and_refuses_nothing(
 ) -> None:
     guests.silent = 99
     found = _rehearse(guests)
-    assert "did not come to its end: no word came from it" in found.unknown
+    assert "did not finish: no console output" in found.unknown
     assert len(guests.started) == 4
 
 

@@ -319,7 +319,7 @@ def gone(path: str) -> Callable[[Debian], None]:
     [
         (gone("/boot/grub/grub.cfg"), "/boot/grub/grub.cfg: No such file"),
         (elsewhere, "unevaluable /boot/grub/grub.cfg, line 201"),
-        (spoil_kernel, "no kernel image of a form that is known"),
+        (spoil_kernel, "not a kernel image in a known format"),
         (gone(f"/boot/vmlinuz-{OLD}"), f"/vmlinuz-{OLD} is neither below /boot nor below /"),
         (gone(f"/lib/modules/{OLD}/modules.builtin"), "modules.builtin: No such file"),
         (gone(f"/lib/modules/{OLD}"), f"/lib/modules/{OLD}: No such file"),
@@ -532,7 +532,7 @@ def test_the_known_good_that_was_booted_is_what_was_kept_whatever_grub_says_of_i
 @pytest.mark.parametrize(
     ("release", "build", "told"),
     [
-        (NEW, "#1 SMP", f"{NEW} runs with the words of the kept {OLD}"),
+        (NEW, "#1 SMP", f"{NEW} runs with the command line of the kept {OLD}"),
         (OLD, "#2 SMP", f"another build of {OLD} runs than the kept one"),
     ],
 )
@@ -640,7 +640,7 @@ def test_kept_modules_that_were_written_in_place_are_damage(host: Debian) -> Non
     assert look(host, trial).damage == (NO_ENTRY,)
     with (host.root / f"lib/modules/{OLD}/kernel/bnx2.ko").open("ab") as file:
         file.write(b"in place")
-    assert look(host, trial).damage[0] == "the kept modules are not what was kept"
+    assert look(host, trial).damage[0] == "the kept modules have changed since they were kept"
 
 
 @pytest.mark.parametrize(
@@ -696,7 +696,7 @@ def test_a_kept_initrd_that_dracut_would_write_over_is_damage_before_it_does(
 ) -> None:
     good, trial = boot_kept(host)
     host.write("/usr/bin/dracut", "")
-    shared = "the kept initrd.img has another name, and dracut writes over it"
+    shared = "the kept initrd.img is hard-linked to a file that dracut overwrites"
     assert look(host, trial).damage == (shared, NO_ENTRY)
     ownfiles.own_initrds(host.host, good.fingerprint)
     assert look(host, trial).damage == (NO_ENTRY,)
@@ -724,7 +724,7 @@ def test_an_argument_that_a_tool_has_given_to_every_entry_is_damage(host: Debian
     assert "its boot entry now adds «mem=64M»" in look(host, trial).damage
     host.write("/boot/grub/grub.cfg", cfg.replace(f" {BOOT_WORD}=", " other="))
     (told,) = look(host, trial).damage
-    assert told == "its boot entry does not say any more which boot set it starts"
+    assert told == "its boot entry no longer names its boot set"
 
 
 # --- the cache ----------------------------------------------------------------------------------
@@ -862,7 +862,7 @@ def test_a_token_that_cannot_be_looked_up_is_not_known(host: Debian) -> None:
     by_our_kexec(host)
     (host.root / "boot/grub/trialboot/trial.env").unlink()
     (host.root / "boot/grub/trialboot/trial.env").mkdir()
-    assert "no file of 1024 bytes" in why(look(host, trial).running)
+    assert "not a file of 1024 bytes" in why(look(host, trial).running)
 
 
 def test_a_word_that_grub_of_ubuntu_adds_names_no_other_entry(host: Debian) -> None:

@@ -67,11 +67,11 @@ def test_an_option_without_a_description_is_named_by_its_number(tmp_path: Path) 
         ),
         (
             {"BootNext": number(3), "Boot0003": b"123456\x00\xd8\0\0"},
-            "BootNext names Boot0003: the description is no UTF-16",
+            "BootNext names Boot0003: the description is not UTF-16",
         ),
         (
             {"BootNext": number(3), "Boot0003": b"123456\x1b\0\0\0"},
-            "BootNext names Boot0003: the description is no plain text",
+            "BootNext names Boot0003: the description is not plain text",
         ),
     ],
 )

@@ -56,5 +56,5 @@ def test_packages_that_cannot_be_read_are_said_to_be_so(tmp_path: Path) -> None:
 def test_a_flag_that_cannot_be_looked_at_is_said_to_be_so(tmp_path: Path) -> None:
     (tmp_path / "run").symlink_to("run")
     assert read_evidence(Host(root=tmp_path)) == (
-        "/run/reboot-required cannot be looked at: Too many levels of symbolic links",
+        "/run/reboot-required cannot be examined: Too many levels of symbolic links",
     )

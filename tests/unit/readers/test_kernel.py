@@ -79,7 +79,7 @@ def test_what_can_be_no_folder_is_no_release(release: str) -> None:
 @pytest.mark.parametrize("part", ["version", "command_line", "boot"])
 def test_more_than_any_kernel_tells_is_unknown(part: str) -> None:
     found = parsed(**{part: "Linux version 6.1 " + "x" * 20_000})
-    assert found == Unknown("/proc tells more of the kernel than any kernel does")
+    assert found == Unknown("the kernel information in /proc is too long")
 
 
 BUILD = "#1 SMP PREEMPT_DYNAMIC Debian 6.1.187-1 (2026-01-02)"

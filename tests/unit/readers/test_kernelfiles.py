@@ -58,7 +58,7 @@ def test_what_was_searched_for_once_is_known_by_its_hash(tmp_path: Path) -> None
         (zboot_image(b"", "lz4"), "packed by lz4, which is not read yet"),
         (zboot_image(b"x", "zstd22"), "it cannot be unpacked"),
         (PLAIN[:0x1000], "no version banner"),
-        (b"", "no kernel image of a form that is known"),
+        (b"", "not a kernel image in a known format"),
     ],
 )
 def test_what_cannot_be_read_says_why_and_is_tried_again(

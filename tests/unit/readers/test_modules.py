@@ -96,7 +96,7 @@ def test_references_are_counted_where_the_kernel_counts_them() -> None:
 
 @pytest.mark.parametrize("text", ["../../etc 1 0", "a 1 0\n.. 1 0", "/a 1 0", ". 1 0"])
 def test_a_name_that_leads_out_of_sysfs_is_refused(text: str) -> None:
-    with pytest.raises(HostError, match=r"^/proc/modules: .* is no module's name$"):
+    with pytest.raises(HostError, match=r"^/proc/modules: .* is not a module name$"):
         modules.parse_loaded(text)
 
 
@@ -208,8 +208,8 @@ def test_a_module_says_the_same_however_it_is_packed(tmp_path: Path, ending: str
 @pytest.mark.parametrize(
     ("path", "content", "why"),
     [
-        ("kernel/ice.ko", b"", "it is no little-endian ELF64 file"),
-        ("kernel/ice.ko", PACK[".ko.xz"](ICE), "it is no little-endian ELF64 file"),
+        ("kernel/ice.ko", b"", "it is not a little-endian ELF64 file"),
+        ("kernel/ice.ko", PACK[".ko.xz"](ICE), "it is not a little-endian ELF64 file"),
         ("kernel/ice.ko", elf64({".text": b"x"}), "it has no section .modinfo"),
         (
             "kernel/ice.ko",
@@ -218,7 +218,7 @@ def test_a_module_says_the_same_however_it_is_packed(tmp_path: Path, ending: str
         ),
         ("kernel/ice.ko.xz", PACK[".ko.xz"](ICE)[:-1], "it cannot be unpacked: it is cut short"),
         ("kernel/ice.ko.gz", PACK[".ko.gz"](ICE)[:-1], "it cannot be unpacked: it is cut short"),
-        ("kernel/ice.ko.zst", b"?", "it cannot be unpacked: it is no whole zstd frame"),
+        ("kernel/ice.ko.zst", b"?", "it cannot be unpacked: it is not a complete zstd frame"),
     ],
 )
 def test_a_file_that_is_not_understood_has_a_sentence(
@@ -240,7 +240,7 @@ def test_files_that_are_pipes_or_huge_are_named_and_not_read(tmp_path: Path) -> 
     assert found.names == ("huge", "pipe"), "a package was half removed, and depmod did not run"
     assert found.unread == (
         f"kernel/huge.ko of {OLD} is not understood: it has more than 64 MiB",
-        f"kernel/pipe.ko of {OLD} is not understood: it is no regular file",
+        f"kernel/pipe.ko of {OLD} is not understood: it is not a regular file",
     )
 
 
@@ -249,7 +249,7 @@ def test_a_file_outside_of_the_tree_is_not_read(tmp_path: Path, path: str) -> No
     tree = install(tmp_path, OLD, {})
     (tree / "modules.dep").write_text(f"{path}:\n")
     assert tree_of(tmp_path, "ice").unread == (
-        f"{path} of {OLD} is not understood: it lies outside of the kernel's tree",
+        f"{path} of {OLD} is not understood: it is outside the kernel's tree",
     )
 
 
@@ -269,7 +269,7 @@ TREE = f"/lib/modules/{OLD}"
         ),
         (
             lambda tree: (tree / "modules.dep").write_bytes(bytes(64)),
-            f"{TREE}/modules.dep is damaged: it is no text",
+            f"{TREE}/modules.dep is damaged: it is not text",
         ),
         (
             lambda tree: os.truncate(tree / "modules.dep", MOST + 1),
@@ -434,4 +434,4 @@ def test_devices_that_cannot_be_listed_are_unknown(tmp_path: Path) -> None:
 def test_devices_deeper_than_any_machine_has_them_are_unknown(tmp_path: Path) -> None:
     device(tmp_path, "a/" * 40, "x\n")
     found = modules.read_modaliases(Host(root=tmp_path))
-    assert found.why.endswith("devices lie deeper than any machine has them")
+    assert found.why.endswith("devices are nested too deeply")

@@ -56,7 +56,7 @@ def test_executable_files_are_notifiers_and_come_by_name(tmp_path: Path) -> None
     (tmp_path / "etc/trialboot/notify.d/15-gone").symlink_to("nowhere")
     assert notifiers(tmp_path) == [("10-a", ""), ("20-b", "")]
     (tmp_path / "etc").chmod(0o777)
-    assert notifiers(tmp_path)[0] == ("10-a", "others than root can change /etc")
+    assert notifiers(tmp_path)[0] == ("10-a", "users other than root can change /etc")
 
 
 def _link_to_a_foreign_file(place: Path) -> None:
@@ -69,14 +69,14 @@ def _link_to_a_foreign_file(place: Path) -> None:
 @pytest.mark.parametrize(
     ("make", "refusal"),
     [
-        (lambda it: it.symlink_to("nowhere"), "it cannot be looked at: No such file or directory"),
+        (lambda it: it.symlink_to("nowhere"), "it cannot be examined: No such file or directory"),
         (
             lambda it: it.symlink_to("10-a"),
-            "it cannot be looked at: Too many levels of symbolic links",
+            "it cannot be examined: Too many levels of symbolic links",
         ),
-        (Path.mkdir, "it is no file"),
-        (os.mkfifo, "it is no file"),
-        (_link_to_a_foreign_file, "others than root can change /elsewhere"),
+        (Path.mkdir, "it is not a file"),
+        (os.mkfifo, "it is not a file"),
+        (_link_to_a_foreign_file, "users other than root can change /elsewhere"),
     ],
 )
 def test_what_is_no_program_is_not_run(
@@ -93,16 +93,16 @@ def test_what_is_no_program_is_not_run(
     ("change", "refusal"),
     [
         (lambda it: it.chmod(0o644), "it is not executable"),
-        (lambda it: it.chmod(0o757), "others than root can change it"),
-        (lambda it: os.chown(it, 4711, 0), "others than root can change it"),
+        (lambda it: it.chmod(0o757), "users other than root can change it"),
+        (lambda it: os.chown(it, 4711, 0), "users other than root can change it"),
         (
             lambda it: it.parent.chmod(0o777),
-            "others than root can change /etc/trialboot/checks.d/required.d",
+            "users other than root can change /etc/trialboot/checks.d/required.d",
         ),
-        (lambda it: it.parents[2].chmod(0o777), "others than root can change /etc/trialboot"),
+        (lambda it: it.parents[2].chmod(0o777), "users other than root can change /etc/trialboot"),
         (
             lambda it: it.write_bytes(b"\xef\xbb\xbf#!/bin/sh\r\n"),
-            "it begins with a byte-order mark and has the line ends of Windows: ",
+            "it begins with a byte-order mark and has Windows line endings: ",
         ),
     ],
 )

@@ -153,13 +153,13 @@ def test_a_kernel_that_lacks_mark_alone_refuses_it(tmp_path: Path, answer: Ran, 
 @pytest.mark.parametrize(
     ("mark", "other", "why"),
     [
-        (NO_MARK, NO_CONNTRACK, "it takes no other rule either: Warning: Extension conntrack"),
-        (NO_IP6_TABLES, NO_CONNTRACK, "it takes no other rule either"),
+        (NO_MARK, NO_CONNTRACK, "it accepts no other rule either: Warning: Extension conntrack"),
+        (NO_IP6_TABLES, NO_CONNTRACK, "it accepts no other rule either"),
         (NO_MANGLE, NO_MANGLE, "can't initialize ip6tables table `mangle'"),
         (failed(4, "Another app is currently holding the xtables lock."), TAKEN, "Another app"),
         (failed(None), TAKEN, "it took more than 6 s"),
         (NO_MARK, failed(None), "it took more than 6 s"),
-        (failed(-9), TAKEN, "it ended with -9"),
+        (failed(-9), TAKEN, "it exited with -9"),
         (None, TAKEN, "cannot be started: No such file or directory"),
     ],
 )

@@ -115,7 +115,7 @@ def test_a_part_is_told_without_its_digest(part: str, shown: str) -> None:
 
 def test_a_node_that_goes_alone_is_told_by_whose_word() -> None:
     reboot = lines(asked=ASKED, is_member=True)[-2]
-    assert reboot == f"A reboot tries it, by the operator's word, although {FIRST}."
+    assert reboot == f"A reboot tries it, by the operator's decision, although {FIRST}."
 
 
 def test_a_fleet_that_was_not_reached_is_not_silent() -> None:

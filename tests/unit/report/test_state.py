@@ -400,7 +400,7 @@ def test_next_says_loudly_that_the_known_good_is_damaged() -> None:
 def test_a_verdict_that_is_being_renewed_is_told_as_such() -> None:
     judged = trial(Phase.STEADY, judged=PROVEN)
     assert "verdict: sound" in screens.status_lines(state(judged))
-    renewed = "verdict: sound; a new one is being found"
+    renewed = "verdict: sound; a new one is pending"
     assert renewed in screens.status_lines(state(judged, verifying=True))
     first = screens.status_lines(state(trial(Phase.STEADY), verifying=True))
     assert "verdict: none on this boot yet" in first

@@ -67,7 +67,7 @@ def test_what_a_daemon_knew_in_the_last_boot_is_called_that(tmp_path: Path) -> N
     host = host_after(tmp_path, timedelta())
     write(tmp_path, "/proc/sys/kernel/random/boot_id", "boot-2\n")
     assert age_lines(host, {**STATE, "boot": "boot-1"}) == [
-        "trialbootd has not looked at this boot yet: so it was in the last one.",
+        "trialbootd has not looked at this boot yet: this is the state of the previous one.",
         "",
     ]
     assert age_lines(host, {**STATE, "boot": "boot-2"}) == []

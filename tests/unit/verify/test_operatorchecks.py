@@ -87,7 +87,7 @@ def test_a_check_without_end_costs_its_own_time_alone(host: Host, script: str) -
     endless, following = run(host, seconds=1.0)
     assert endless.answer is CheckAnswer.NO_VERDICT
     # It tells how long it was waited for, and a busy machine may kill it late.
-    assert endless.why.endswith(f"(no end within {endless.seconds:.0f} s)")
+    assert endless.why.endswith(f"(timed out after {endless.seconds:.0f} s)")
     assert endless.seconds < 5
     assert following.why == "said «next» (exit 2)"
 
@@ -96,7 +96,7 @@ def test_what_must_not_be_run_is_not_run(host: Host, tmp_path: Path) -> None:
     put(host, f"touch {tmp_path}/ran")
     operator_program(host.root, "10-a", mode=0o757)
     (check,) = run(host)
-    assert check.why == "was not run: others than root can change it"
+    assert check.why == "was not run: users other than root can change it"
     assert not (tmp_path / "ran").exists()
 
 

@@ -105,7 +105,7 @@ def test_one_that_never_ends_is_ended(host, monkeypatch):
     program(host, "10-a", "sleep 60")
     program(host, "20-b", 'echo "$2" >>$log')
     happens(host, "one", programs=("10-a", "20-b"))
-    with pytest.raises(HostError, match=r"^10-a said nothing \(no end within \d s\)$"):
+    with pytest.raises(HostError, match=r"^10-a said nothing \(timed out after \d s\)$"):
         notify.work(host)
     assert log(host) == ["node7: one"]
 
@@ -142,7 +142,7 @@ def test_what_others_can_write_is_not_run_until_that_is_repaired(host):
     path = host.root / "etc/trialboot/notify.d/10-a"
     path.chmod(0o777)
     happens(host, "one")
-    with pytest.raises(HostError, match=r"^10-a was not run: others than root can change it"):
+    with pytest.raises(HostError, match=r"^10-a was not run: users other than root can change it"):
         notify.work(host)
     assert log(host) == []
     path.chmod(0o755)

@@ -240,7 +240,7 @@ def test_where_room_lacks_the_generation_before_goes_first(
     assert capsys.readouterr().err == (
         "the vault needs 1 MiB, /boot has 0 MiB free: remove old kernels, or what else fills its "
         "file system; "
-        f"the boot set {older.fingerprint[:12]} goes\n"
+        f"deleting the boot set {older.fingerprint[:12]}\n"
     )
 
 
@@ -640,11 +640,14 @@ def test_an_entry_that_has_inherited_our_words_loses_them_before_its_trial(
     store.save_decision(host.host, Decision(trial=trial, todo=(BootOnce(EntryId(name)),)))
     pin.work(host.host)
     assert entry.read_text() == clean
-    assert f"{name}: removed words of the known-good's own entry" in capsys.readouterr().err
+    assert f"{name}: removed arguments inherited from the known-good" in capsys.readouterr().err
     entry.write_text(entry.read_text().replace(" ro ", " ro trialboot.boot=c386 "))
     with refused_below(entry.parent, 30):
         pin.work(host.host)
-    assert f"own entry: /boot/efi/loader/entries/{name}: Read-only" in capsys.readouterr().err
+    assert (
+        f"from the known-good: /boot/efi/loader/entries/{name}: Read-only"
+        in capsys.readouterr().err
+    )
 
 
 def test_where_room_is_short_the_known_goods_initrd_is_the_first_to_be_a_copy(

@@ -72,7 +72,7 @@ class Down:
     def _run(self, argv: Sequence[str], **_: object) -> str:
         assert argv == ["systemctl", "list-jobs", "--no-legend", "reboot.target"]
         if not self.jobs:
-            raise HostError("«systemctl» ended with 1")
+            raise HostError("«systemctl» exited with 1")
         return self.jobs
 
 
@@ -127,7 +127,7 @@ def test_without_a_candidate_nothing_is_asked(down: Down) -> None:
 @pytest.mark.parametrize(
     ("jobs", "why"),
     [
-        ("", "«systemctl» ended with 1"),
+        ("", "«systemctl» exited with 1"),
         ("  9 poweroff.target start waiting\n", "the machine does not reboot"),
         ("  9 reboot.target stop waiting\n", "the machine does not reboot"),
     ],

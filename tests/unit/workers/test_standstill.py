@@ -32,7 +32,7 @@ class Systemd:
         if argv[0] != "systemctl":
             return self.beside(argv, **options)
         if self.dead:
-            raise HostError("«systemctl» ended with 1")
+            raise HostError("«systemctl» exited with 1")
         if argv[1] != "show":
             self.done.append(" ".join(argv))
             return ""
@@ -187,7 +187,7 @@ def test_without_an_answer_of_systemd_nothing_is_done(
     standing: Standing, capsys: pytest.CaptureFixture[str]
 ) -> None:
     standing.systemd.dead = True
-    stays(standing, capsys, "ended with 1")
+    stays(standing, capsys, "exited with 1")
 
 
 def test_what_would_not_end_on_the_whole_known_good_is_not_begun(

@@ -72,7 +72,7 @@ def test_releasing_takes_the_file_away_and_may_be_done_twice(host: Host) -> None
 def test_a_release_that_could_mean_more_is_refused(host: Host, release: str) -> None:
     aptprotection.protect(host, RELEASE)
     before = (host.root / FILE).read_bytes()
-    with pytest.raises(HostError, match="no kernel release"):
+    with pytest.raises(HostError, match="not a kernel release"):
         aptprotection.protect(host, release)
     assert (host.root / FILE).read_bytes() == before
 

@@ -198,7 +198,7 @@ def test_it_is_made_anew_from_the_vault_or_from_the_same_module(
 def test_damage_to_the_module_that_was_added_is_found(host: Host, earlier: BootSet) -> None:
     linkedmodules.add_linked(host.node.host, earlier, {})
     host.kept(earlier).unlink()
-    assert host.damage(earlier) == "the kept modules are not what was kept"
+    assert host.damage(earlier) == "the kept modules have changed since they were kept"
     with pytest.raises(VaultError, match="module tree"):
         bootsets.verify(host.node.host, earlier.fingerprint)
 

@@ -468,7 +468,7 @@ def test_each_of_several_initrds_is_verified(node: Node, part: int) -> None:
 @pytest.mark.parametrize("release", ["../../etc", "..", ".hidden", "a/b"])
 def test_a_release_that_is_a_path_is_refused(node: Node, release: str) -> None:
     boot_set, sources = with_modules(node)
-    with pytest.raises(VaultError, match="no name of a module tree"):
+    with pytest.raises(VaultError, match="not the name of a module tree"):
         bootsets.keep(node.host, replace(boot_set, release=release), sources)
     assert leftovers(node) == []
 

@@ -70,7 +70,7 @@ def against_order(order: BootOrder) -> DoctorRow | None:
             f"{order.server_before} comes before {order.started}, which has started this boot: if "
             "a server answers, that one decides what boots"
         )
-        return note(text, f"efibootmgr -o {order.put_first}, unless it is meant so")
+        return note(text, f"efibootmgr -o {order.put_first}, unless that is intended")
     if order.other_esp:
         text = (
             f"{order.other_esp} is there if {order.started} fails, and starts GRUB from an ESP "
@@ -123,13 +123,13 @@ def known_good(host: Examined) -> DoctorRow:
     if kept is None or not kept.pinned:
         return _against_keeping(host) or _not_kept(kept)
     if isinstance(kept.damage, Unknown):
-        text = f"{kept.release} is kept; whether it is whole is not known: {kept.damage.why}"
+        text = f"{kept.release} is kept; whether it is intact is not known: {kept.damage.why}"
         return unknown(text, _ask_root(host))
     if kept.damage:
         text = f"{kept.release} is not whole: {'; '.join(kept.damage)}"
         remedy = "systemctl restart trialbootd: it repairs what it can, or says why not"
         return lowers(text, remedy)
-    return fine(f"{kept.release} is earned, kept, and whole by hash")
+    return fine(f"{kept.release} is proven and kept, and its hashes match")
 
 
 def _against_keeping(host: Examined) -> DoctorRow | None:
@@ -142,7 +142,7 @@ def _against_keeping(host: Examined) -> DoctorRow | None:
         text = f"no boot set of this host can be read, so none can be kept: {host.unread_wanted}"
         return blocks(text, "«trialboot next --now» reads them again")
     text = f"none: what runs now cannot be kept: {host.unread_running}"
-    return note(text, "reboot: what runs then is looked at anew")
+    return note(text, "reboot: the next boot is examined again")
 
 
 def _not_kept(kept: Kept | None) -> DoctorRow:
@@ -218,7 +218,7 @@ def default(host: Examined) -> DoctorRow | None:
 def _against_other_defaults(grub: GrubFiles | Unknown | None, menu: Menu) -> DoctorRow | None:
     """Return what sets another default after us, so that GRUB would not follow ours."""
     if menu.sets_default:
-        text = f"{menu.sets_default} sets it whatever is to boot once: no change can be tried"
+        text = f"{menu.sets_default} overrides the one-shot: no change can be tried"
         remedy = "remove «set default» there, and name the entry in GRUB_DEFAULT; update-grub"
         return blocks(text, remedy)
     if isinstance(grub, GrubFiles) and grub.other_default:
@@ -238,7 +238,7 @@ def entries(host: Examined) -> DoctorRow | None:
         return fine("what each boots is known")
     more = f", and {len(doubted) - 1} more" if doubted[1:] else ""
     text = f"never tried: «{doubted[0].title}»{more}: {doubted[0].doubt}"
-    return note(text, "give each entry an id of its own, one kernel, and its arguments in words")
+    return note(text, "give each entry an id of its own, one kernel, and literal arguments")
 
 
 def menu_waits(host: Examined) -> DoctorRow | None:

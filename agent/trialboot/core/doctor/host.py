@@ -29,7 +29,7 @@ _STALE_SECONDS: Final = 3600.0
 """The age in seconds at which the state file is stale. The daemon rewrites it after each verdict,
 every ten minutes by default."""
 _APPLY_BOARD: Final = (
-    "if you want that: kubectl apply -f fleet.yaml (it lies beside the documentation)"
+    "if you want that: kubectl apply -f fleet.yaml (installed with the documentation)"
 )
 
 
@@ -126,7 +126,7 @@ def drill(host: Examined) -> DoctorRow | None:
         return None
     last = host.drill
     if last is None:
-        text = "none yet: that this host comes back by itself is known by its settings alone"
+        text = "none yet: only its settings suggest that this host recovers by itself"
         return note(text, "trialboot drill panic, at a time of your choice")
     text = f"{last.at[:10]}: {last.text}"
     if last.survived:
@@ -148,9 +148,9 @@ def rehearsal(host: Examined) -> DoctorRow | None:
     if host.rehearses is None:
         return None
     if host.rehearses and host.untried:
-        return note(f"the next kernel is asked, but not for all: {host.untried}")
+        return note(f"the next kernel is rehearsed, but only in part: {host.untried}")
     if host.rehearses:
-        return fine("the next kernel is asked before a reboot")
+        return fine("the next kernel is rehearsed before a reboot")
     guest = host.architecture.guest
     if not guest.qemu:
         return note(f"off: not possible on {host.architecture.name} yet")
@@ -164,7 +164,7 @@ def room_in_root(host: Examined) -> DoctorRow:
         return unknown(host.root.why)
     text = f"{mebibytes(host.root.free)} free in /var/lib/trialboot"
     if host.root.free < ALMOST_FULL:
-        return lowers(text, "make room: nothing is decided that cannot be written down first")
+        return lowers(text, "make room: trialboot acts only after it has stored its decision")
     return fine(text)
 
 
@@ -172,7 +172,7 @@ def boot_complete(host: Examined) -> DoctorRow:
     """Judge whether boot-complete.target waits for the verdict: some boot loaders count tries."""
     if host.gate:
         return fine("waits for the verdict")
-    text = "does not wait for the verdict: what blesses boots by it blesses too early"
+    text = "does not wait for the verdict: services that rely on it mark a boot as good too early"
     return note(text, _enable(host, "trialboot-boot-check.service"))
 
 

@@ -69,7 +69,7 @@ def overruled(permission: Permission) -> Permission:
     """
     if permission.is_given:
         return permission
-    why = f"by the operator's word, although {permission.why}"
+    why = f"by the operator's decision, although {permission.why}"
     return Permission(answer=Answer.GO, why=why, claims=True)
 
 
@@ -194,7 +194,7 @@ def _turn_of(first: Entry) -> str:
         return f"{first.node} may be trying it: its entry does not say what it tries"
     match first.said:
         case Said.SOUND:
-            return f"{first.node} has just proven it, and shows first that it lasts"
+            return f"{first.node} has just proven it, and its soak time has not passed"
         case Said.NEXT:
             return f"{first.node} is to be rebooted first"
         case _:

@@ -44,7 +44,7 @@ class LockServer:
 def parse_lock_server(url: str) -> LockServer:
     """Parse the base URL of a FleetLock server. Raises `ValueError` that names the right form."""
     if not url.isascii() or not url.isprintable() or " " in url:
-        raise ValueError("a URL has neither blanks nor letters beyond ASCII")
+        raise ValueError("a URL must not contain spaces or non-ASCII characters")
     if "@" in url:
         raise ValueError("a FleetLock server takes no user and no password")
     try:
@@ -52,7 +52,7 @@ def parse_lock_server(url: str) -> LockServer:
         address, port = parts.hostname, parts.port
         (address or "").encode("idna")  # rejects what a resolver would: an empty or long label
     except ValueError as error:
-        raise ValueError(f"{url!r} is no URL: {error}") from None
+        raise ValueError(f"{url!r} is not a URL: {error}") from None
     if parts.scheme not in _PORTS or not address or port == 0:
         raise ValueError(f"{url!r} is not https://NAME or http://NAME")
     if "?" in url or "#" in url:

@@ -97,13 +97,13 @@ def _parse_gate(text: str) -> Gate | Unknown:
 def _parse_soak(text: str) -> float | Unknown:
     found = _SOAK.fullmatch(text.strip())
     if found is None:
-        return Unknown(f"«{_word(text)}» is no time such as 30m, so a day is taken")
+        return Unknown(f"«{_word(text)}» is not a duration such as 30m, so one day is used")
     return float(found[1]) * _SECONDS[found[2]] if found[1] else 0.0
 
 
 def _parse_failures(text: str) -> int | Unknown:
     if not _FAILURES.fullmatch(text.strip()):
-        return Unknown(f"«{_word(text)}» is no number from 1 on, so 1 is taken")
+        return Unknown(f"«{_word(text)}» is not a positive number, so 1 is used")
     return int(text)
 
 
@@ -123,7 +123,7 @@ def _parse_entry(key: str, text: str) -> Entry | Unknown:
     if isinstance(entry, Unknown):
         return entry
     if not isinstance(rows, list) or not all(isinstance(row, dict) for row in rows):
-        return Unknown("`earlier` is no list of JSON objects")
+        return Unknown("`earlier` is not a list of JSON objects")
     earlier = tuple(_entry_of(key, row) for row in rows)
     unread = next((each for each in earlier if isinstance(each, Unknown)), None)
     return unread or replace(entry, earlier=tuple(e for e in earlier if isinstance(e, Entry)))
@@ -162,8 +162,8 @@ def _parse_object(text: str) -> Mapping[str, Any] | Unknown:
     try:
         found = json.loads(text)
     except (ValueError, RecursionError):
-        return Unknown("it is no JSON")
-    return found if isinstance(found, dict) else Unknown("it is no JSON object")
+        return Unknown("it is not JSON")
+    return found if isinstance(found, dict) else Unknown("it is not a JSON object")
 
 
 def _text_of(found: Mapping[str, Any], key: str) -> str:

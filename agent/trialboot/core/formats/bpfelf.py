@@ -58,10 +58,10 @@ def read_sections(content: bytes | bytearray) -> list[Section]:
         lambda length, at: bytes(content[at : at + length]), len(content)
     )
     if form != (_RELOCATABLE, _BPF):
-        raise ValueError("it is no object of eBPF")
+        raise ValueError("it is not an eBPF object")
     for row in rows:
         if row[1] != NO_BITS and row[4] + row[5] > len(content):
-            raise ValueError("it is cut short: a section is not whole")
+            raise ValueError("it is cut short: a section is incomplete")
     strings = rows[names][4]
     return [
         Section(text(content, strings + r[0]), r[1], bool(r[2] & _EXECUTABLE), *r[4:8])

@@ -42,7 +42,7 @@ def read_types(content: bytes | bytearray, offset: int) -> tuple[list[Type], int
     """
     magic, _, _, header, types_at, size, strings_at, _ = _HEADER.unpack_from(content, offset)
     if magic != _MAGIC:
-        raise ValueError("its BTF does not begin as BTF does")
+        raise ValueError("its BTF has an invalid header")
     begin = offset + header
     at, end = begin + types_at, begin + types_at + size
     if end > len(content):

@@ -30,7 +30,7 @@ def read_table(piece: Piece, size: int) -> tuple[tuple[int, int], list[tuple[int
     """
     header = piece(HEADER.size, 0)
     if len(header) < HEADER.size or not header.startswith(_LITTLE_ELF64):
-        raise ValueError("it is no little-endian ELF64 file")
+        raise ValueError("it is not a little-endian ELF64 file")
     _, kind, machine, _, _, _, offset, _, _, _, _, width, count, names = HEADER.unpack(header)
     if width != SECTION.size:
         raise ValueError(f"its sections are described by {width} bytes, not {SECTION.size}")

@@ -135,7 +135,7 @@ def parse_document(raw: bytes) -> Document:
         why = "this file is in UTF-16, or damaged: save it as UTF-8"
         return Document(mistakes=(Mistake(1, why),))
     if len(raw) > _MAX_BYTES:
-        why = f"this file has more than {_MAX_BYTES >> 10} KiB: it is no configuration"
+        why = f"this file has more than {_MAX_BYTES >> 10} KiB: too large for a configuration"
         return Document(mistakes=(Mistake(1, why),))
     text = decode(raw)
     mistakes: list[Mistake] = []

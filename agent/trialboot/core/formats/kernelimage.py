@@ -68,7 +68,7 @@ def parse_x86_banner(head: bytes) -> str | Unknown:
     minus 0x200, of the NUL-terminated banner.
     """
     if head[0x202:0x206] != b"HdrS":
-        return Unknown("it is no kernel image of a form that is known")
+        return Unknown("it is not a kernel image in a known format")
     start = int.from_bytes(head[_BANNER_POINTER : _BANNER_POINTER + 2], "little") + 0x200
     banner = head[start : start + _LONGEST_BANNER].partition(b"\0")[0].decode(errors="replace")
     return banner.strip() if _BANNER.match(banner) else _NO_BANNER

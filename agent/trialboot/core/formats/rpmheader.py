@@ -50,7 +50,7 @@ def _wanted_tags(raw: bytes) -> Mapping[int, str] | Unknown:
     entries, length = _COUNTS.unpack_from(raw)
     start = _COUNTS.size + entries * _ENTRY.size
     if entries > _MAX_ENTRIES or len(raw) < start + length:
-        return Unknown("an rpm header is cut off, or is none")
+        return Unknown("an rpm header is truncated or invalid")
     store = memoryview(raw)[start : start + length]
     tags: dict[int, str] = {}
     for tag, kind, offset, count in _ENTRY.iter_unpack(raw[_COUNTS.size : start]):

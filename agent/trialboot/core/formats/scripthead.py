@@ -15,7 +15,7 @@ def against_start(head: bytes) -> str:
     first = script.partition(b"\n")[0]
     found = {
         "begins with a byte-order mark": script != head,
-        "has the line ends of Windows": first.startswith(b"#!") and b"\r" in first,
+        "has Windows line endings": first.startswith(b"#!") and b"\r" in first,
     }
     if not any(found.values()):
         return ""

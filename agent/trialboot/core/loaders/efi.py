@@ -191,9 +191,9 @@ def _parse_start(option: bytes) -> tuple[str, int] | Unknown:
     try:
         description = text[:end].decode("utf-16-le")
     except UnicodeDecodeError:
-        return Unknown("the description is no UTF-16")
+        return Unknown("the description is not UTF-16")
     if not description.isprintable():
-        return Unknown("the description is no plain text")
+        return Unknown("the description is not plain text")
     return description, _OPTION.size + end + 2
 
 
@@ -207,7 +207,7 @@ def _nodes(path: bytes) -> list[_Node] | Unknown:
     while at + _NODE.size <= len(path):
         kind, subkind, length = _NODE.unpack_from(path, at)
         if length < _NODE.size or at + length > len(path):
-            return Unknown("a node of its device path has no length that it can have")
+            return Unknown("a node of its device path has an invalid length")
         if (kind, subkind) == (_END, _WHOLE):
             return nodes
         nodes.append(((kind, subkind), path[at + _NODE.size : at + length]))
@@ -229,10 +229,10 @@ def _file(node: bytes) -> str | Unknown:
     try:
         text = node.decode("utf-16-le")
     except UnicodeDecodeError:
-        return Unknown("its file name is no UTF-16")
+        return Unknown("its file name is not UTF-16")
     name, end, rest = text.partition("\0")
     if not end or rest.strip("\0") or not name.isprintable():
-        return Unknown("its file name is no plain text")
+        return Unknown("its file name is not plain text")
     return name
 
 

@@ -78,11 +78,11 @@ def partition_of(words: Mapping[str, str], block: int) -> Partition | Unknown:
     names = ("NUMBER", "OFFSET", "SIZE")
     numbers = [words.get(f"ID_PART_ENTRY_{name}", "") for name in names]
     if not all(map(_NUMBER.fullmatch, numbers)):
-        return Unknown("udev does not tell which partition the ESP is")
+        return Unknown("udev does not report which partition the ESP is")
     scheme, uuid = (words.get(f"ID_PART_ENTRY_{name}", "") for name in ("SCHEME", "UUID"))
     signature = _signature(scheme, uuid.lower())
     if not signature:
-        return Unknown(f"udev tells no id of the ESP that is one: «{uuid}» in «{scheme}»")
+        return Unknown(f"udev reports no valid partition id for the ESP: «{uuid}» in «{scheme}»")
     number, start, size = map(int, numbers)
     return Partition(
         number=number,

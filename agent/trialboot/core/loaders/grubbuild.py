@@ -75,7 +75,7 @@ def built_in(read: Read, section: ImageSection) -> BuiltIn | Unknown:
     info = read(section.offset, _INFO.size)
     magic, start, size = _INFO.unpack(info) if len(info) == _INFO.size else (b"", 0, 0)
     if magic != _MAGIC or size > section.size:
-        return Unknown("it is no image of grub-mkimage")
+        return Unknown("it was not made by grub-mkimage")
     return _objects(read, section.offset + start, section.offset + size, _ALIGNMENT)
 
 
@@ -84,7 +84,7 @@ def built_in_packed(image: bytes) -> BuiltIn | Unknown:
     content = _unpacked(image)
     at = content.rfind(_MODULES)
     if at < 0 or len(content) < at + _SHORT_INFO.size:
-        return Unknown("it is no image of grub-mkimage")
+        return Unknown("it was not made by grub-mkimage")
     _, start, size = _SHORT_INFO.unpack_from(content, at)
 
     def read(offset: int, length: int) -> bytes:
@@ -121,7 +121,7 @@ def _objects(read: Read, at: int, end: int, alignment: int) -> BuiltIn | Unknown
             text = read(at + _HEADER.size, min(length - _HEADER.size, _MAX_TEXT))
             texts[kind] = text.partition(b"\0")[0].decode("utf-8", "surrogateescape")
         at += length + -length % alignment
-    return Unknown("what is built into it has no end")
+    return Unknown("its list of built-in modules is damaged")
 
 
 def core_sector(boot_sector: bytes) -> int:

@@ -116,7 +116,7 @@ class _Parser:
         self.depth += 1
         if self.depth > DEEPEST:
             line = self.rest[-1].line
-            raise LoaderError(f"line {line}: more than {DEEPEST} blocks lie within one another")
+            raise LoaderError(f"line {line}: more than {DEEPEST} blocks are nested")
         nodes = [self._command()]
         while not (may_run_on and self._next() in ends):
             self._take(";", "\n")

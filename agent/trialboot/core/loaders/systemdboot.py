@@ -119,11 +119,11 @@ def parse_variable(raw: bytes) -> str | Unknown:
     (Documentation/filesystems/efivarfs.rst).
     """
     if len(raw) < _ATTRIBUTES_SIZE or len(raw) > VARIABLE_LIMIT:
-        return Unknown("it has no size that such a variable has")
+        return Unknown("its size is invalid for this variable")
     try:
         return raw[_ATTRIBUTES_SIZE:].decode("utf-16-le").partition("\0")[0]
     except UnicodeDecodeError:
-        return Unknown("it is no UTF-16")
+        return Unknown("it is not UTF-16")
 
 
 def format_text(value: str) -> bytes:
@@ -327,7 +327,7 @@ def _automatic(choices: Choices) -> list[MenuEntry]:
         *(before.default, before.preferred),
     )
     named = sorted({name.lower() for name in asked if name.lower().startswith(_AUTOMATIC)})
-    return [_unread(name, "systemd-boot finds it by itself, or does not") for name in named]
+    return [_unread(name, "only systemd-boot knows whether it finds this entry") for name in named]
 
 
 def _menu_entry(entry: BootEntry) -> MenuEntry:

@@ -112,7 +112,7 @@ def parse_image(
         if isinstance(part, Unknown):
             return part
     if release and not _RELEASE.fullmatch(str(release)):
-        return Unknown("its .uname is no kernel release")
+        return Unknown("its .uname is not a kernel release")
     return UnifiedImage(
         linux=sections[".linux"],
         initrd=sections.get(".initrd"),
@@ -135,7 +135,7 @@ def _found(
             return Unknown(f"it has two sections {name}")
         # systemd-stub uses the size in memory: the section in the file may be larger, not smaller.
         if not 0 < memory <= raw or offset + raw > size:
-            return Unknown(f"its section {name} does not lie in the file")
+            return Unknown(f"its section {name} is outside the file")
         sections[name] = ImageSection(offset, memory)
     return sections
 
@@ -145,7 +145,7 @@ def _text(raw: bytes) -> str | Unknown:
     try:
         text = raw.partition(b"\0")[0].decode("utf-8").strip()
     except UnicodeDecodeError:
-        return Unknown("a text in it is no UTF-8")
+        return Unknown("a text in it is not UTF-8")
     return Unknown("a text in it has control characters") if _CONTROL.search(text) else text
 
 
@@ -154,7 +154,7 @@ def _os_release(raw: bytes) -> dict[str, str] | Unknown:
     try:
         text = raw.partition(b"\0")[0].decode("utf-8")
     except UnicodeDecodeError:
-        return Unknown("its .osrel is no UTF-8")
+        return Unknown("its .osrel is not UTF-8")
     values = {}
     for line in re.split(r"[\r\n]", text):
         key, _, value = line.strip(_BLANKS).partition("=")

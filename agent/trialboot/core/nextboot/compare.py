@@ -86,7 +86,7 @@ def objections(rows: Iterable[Change]) -> tuple[str, ...]:
             # Unless it is given the release, update-initramfs skips a missing initrd.
             release = row.subject.removeprefix(_INITRD_OF)
             found.append(
-                f"the {row.subject} is {row.after}: make it anew (update-initramfs -u -k "
+                f"the {row.subject} is {row.after}: rebuild it (update-initramfs -u -k "
                 f"{release}, or dracut -f --kver {release}), and then the boot menu (update-grub)"
             )
         elif why := objection_of(row):
@@ -181,7 +181,7 @@ def _other_changes(ahead: OtherChanges, taken: Snapshot) -> Iterator[Change]:
     for device in taken.equipment.devices:
         if device.stored:
             what = (f"{device.kind} {device.name}", device.running, device.stored)
-            yield change(Kind.DEVICE_FIRMWARE, *what, why="trialboot cannot take it back")
+            yield change(Kind.DEVICE_FIRMWARE, *what, why="trialboot cannot undo it")
     yield from _settings(ahead.settings_then, taken.settings, taken.modules)
 
 

@@ -130,8 +130,8 @@ def parse_report(text: str, nonce: str) -> Report | Unknown:
     try:
         report = parse(Report, json.loads(line))
     except (ValueError, RecursionError):
-        return Unknown("it did not come to its end")
-    return report if report.nonce == nonce else Unknown("its result is of another machine")
+        return Unknown("it did not finish")
+    return report if report.nonce == nonce else Unknown("its result is from another machine")
 
 
 _MAX_LINE_LENGTH: Final = 300

@@ -52,7 +52,7 @@ def _gone(
             continue
         why, needed = carrying.get(module.name, ("", False))
         if module.name in libraries and not needed:
-            why = f"what uses it now does without it: {listed(sorted(module.users))}"
+            why = f"its users no longer need it: {listed(sorted(module.users))}"
             what = (module.name, "loaded", "not needed any more")
             rows.append(change(Kind.MODULE_RENAMED, *what, Risk.NOTICE, why))
             continue
@@ -145,7 +145,7 @@ def _signature(old: ModuleFile | None, new: ModuleFile, *, forced: bool) -> Iter
     if new.signed or not (signed or forced):
         return
     kind, risk, why = (
-        (Kind.MODULE_REJECTED, Risk.DANGER, "the next kernel takes signed modules only")
+        (Kind.MODULE_REJECTED, Risk.DANGER, "the next kernel accepts signed modules only")
         if forced
         else (Kind.MODULE_UNSIGNED, Risk.NOTICE, "")
     )

@@ -6,7 +6,7 @@ from trialboot.core.nextboot.change import Change, Kind
 from trialboot.core.words import Risk
 
 _COMPILED_HERE: Final = (
-    "the CNI compiles it on this node, and it may come out otherwise for that kernel"
+    "the CNI compiles it on this node, and the result may differ for that kernel"
 )
 
 _UNBOOTABLE: Final = frozenset(

@@ -50,7 +50,7 @@ def _name_of(program: BootProgram) -> str:
 def _replaced(old: BootProgram, new: BootProgram) -> Change:
     versions = (old.version, new.version)
     has_versions = all(versions) and old.version != new.version
-    why = "it starts before any trial: trialboot cannot take it back"
+    why = "it starts before any trial: trialboot cannot undo it"
     what = versions if has_versions else ("as before", "replaced")
     return change(Kind.LOADER_REPLACED, _name_of(new), *what, why=why)
 

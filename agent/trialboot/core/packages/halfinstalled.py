@@ -36,7 +36,7 @@ def _rows(condition: Condition) -> Iterator[HalfInstalled]:
     to_configure = [_describe(others)] if others else []
     if isinstance(condition.updates, tuple) and condition.updates:
         # apt installs nothing until this is fixed.
-        to_configure.append("dpkg was stopped in the middle of its records")
+        to_configure.append("dpkg was interrupted while updating its database")
     if to_configure:
         yield HalfInstalled(what="; ".join(to_configure), command="dpkg --configure -a")
     if cut_short:

@@ -154,11 +154,11 @@ def _superseded(each: Transaction, note: Note, alive: frozenset[int]) -> Transac
     if each.state is not State.OPEN:
         return each
     if (each.boot, each.leader) == (note.boot, leader_of(note)):
-        why = "it was stopped before it began to change anything, and begun anew"
+        why = "it was stopped before it began to change anything, and restarted"
     elif lost := _why_cut_off(each, note.boot, alive):
         return replace(each, state=State.INTERRUPTED, why=lost)
     else:
-        why = f"{manager_of(note)} began before its end was told"
+        why = f"{manager_of(note)} began before it reported its end"
     return replace(each, state=State.SUPERSEDED, why=why)
 
 
@@ -166,7 +166,7 @@ def _end(journal: Journal, note: Note) -> Journal:
     last = _last_of(journal, note)
     if last is None or not _may_end(last, note):
         lone = _closed(_opened(journal, note), note)
-        return (*journal, replace(lone, why="its beginning was not told"))
+        return (*journal, replace(lone, why="its start was not reported"))
     is_inside = last.frontend and note.event == "dpkg-end" and last.state is State.OPEN
     return _replaced(journal, last, _with_note(last, note) if is_inside else _closed(last, note))
 
@@ -228,7 +228,7 @@ def _checked(
         why = _why_cut_off(each, boot, alive)
         if not why and uptime - each.heard[0] > SILENT:
             # The leader is unknown, or goes on running, such as aptitude or a management agent.
-            why = "it never told its end"
+            why = "it never reported its end"
         return replace(each, state=State.INTERRUPTED, why=why) if why else each
 
     return tuple(map(checked, journal))
@@ -241,7 +241,7 @@ def _why_cut_off(each: Transaction, boot: str, alive: frozenset[int]) -> str:
     leader = each.leader
     if leader == NOBODY or leader.pid in alive:
         return ""
-    return f"{leader.name} (process {leader.pid}) is gone and never told its end"
+    return f"{leader.name} (process {leader.pid}) is gone and never reported its end"
 
 
 # --- the package database -----------------------------------------------------------------------
@@ -320,7 +320,7 @@ def _settled(last: Transaction, condition: Condition) -> Transaction:
     if last.state is not State.CLOSED:
         return last
     if record is not None and not record.end:
-        return replace(last, state=State.INTERRUPTED, why="apt never wrote down its end")
+        return replace(last, state=State.INTERRUPTED, why="apt never logged its end")
     broken = [row.what for row in half_installed(condition)]
     if record is not None and record.error:
         broken.append(f"apt says: {record.error}")
@@ -328,7 +328,7 @@ def _settled(last: Transaction, condition: Condition) -> Transaction:
         return replace(last, state=State.FAILED, why="; ".join(broken))
     parts = (condition.half_done, condition.updates, condition.unfinished)
     unread = "; ".join(part.why for part in parts if isinstance(part, Unknown))
-    not_known = f"whether it is whole is not known: {unread}" if unread else ""
+    not_known = f"whether it completed is not known: {unread}" if unread else ""
     return replace(last, why=last.why or not_known)
 
 

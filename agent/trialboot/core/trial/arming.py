@@ -172,10 +172,10 @@ def _seen_armed(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> Dec
     fingerprint = wanted.boot_set.fingerprint
     if once := _foreign_one_shot(trial, event):
         # It has replaced our one-shot. A failure of its boot must not count against our candidate.
-        disarmed = with_story(disarmed, at, f"armed no more: {_describe_foreign(once)}")
+        disarmed = with_story(disarmed, at, f"no longer armed: {_describe_foreign(once)}")
         return _seen_at_rest(disarmed, event, wanted, good)
     if trial.hold:
-        words = "armed no more: the operator holds changes"
+        words = "no longer armed: the operator holds changes"
         return Decision(trial=with_story(disarmed, at, words), todo=(ForgetOnce(),))
     if _is_refused(trial, wanted):
         # This can happen to an armed candidate: a module may have come into use since.

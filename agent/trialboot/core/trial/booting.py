@@ -112,7 +112,7 @@ def _once_is_gone(trial: Trial, event: Booted) -> Decision:
     if event.instead == FALLBACK:
         return _failed(trial, event, "could not be loaded by the boot loader")
     if event.needed_by:
-        words = f"{event.needed_by} had the boot of {_release(trial)}, which is tried after that"
+        words = f"{event.needed_by} used the boot of {_release(trial)}, which is tried after that"
         return _disarm(trial, event, words)
     if event.unproven:
         return _perhaps_not_started(trial, event)

@@ -61,7 +61,7 @@ def why_no_drill(trial: Trial, event: DrillWanted, policy: Policy) -> str:
 def why_not_steady(phase: Phase, *, pinned: bool) -> str:
     """Return why a host in this phase cannot run a drill; empty if it can."""
     if not pinned:
-        return "there is no known-good yet to come back to: a boot set earns it by a sound verdict"
+        return "there is no known-good yet to come back to: that needs a sound verdict"
     if phase is not Phase.STEADY:
         return f"this host is in phase {phase}, not steady: «trialboot status» says what to do"
     return ""

@@ -297,6 +297,6 @@ def boot_partition_full(trial: Trial, event: BootPartitionFull, policy: Policy) 
     needed = [trial.known_good, *(choice.boot_set for choice in choices if choice)]
     if before.fingerprint != event.fingerprint or before in needed:
         return Decision(trial=trial)
-    words = f"{before.release}, from before the known-good, is kept no longer: {event.why}"
+    words = f"{before.release}, from before the known-good, is no longer kept: {event.why}"
     rest = with_story(replace(trial, previous=None), event.at, words)
     return Decision(trial=rest, todo=(GiveUp(before),))

@@ -38,5 +38,5 @@ def recalled(older: Decision, at: Timestamp, boot: BootId) -> Decision:
         alone=None,
         drill=None,
     )
-    words = "the record counts again that an older release could not read"
+    words = "restored the record that an older release could not read"
     return Decision(trial=with_story(trial, at, words))

@@ -90,7 +90,7 @@ def allowed(trial: Trial, event: Allowed) -> Decision:
     if refused is None or not refused.objections:
         return Decision(trial=trial)
     fingerprints = (*trial.allowed, refused.fingerprint)[-MOST_ALLOWED:]
-    words = f"allow: the operator wants {refused.release} to be tried all the same"
+    words = f"allow: the operator wants {refused.release} to be tried anyway"
     trial = replace(trial, allowed=fingerprints, refused=None)
     return Decision(trial=with_story(trial, event.at, words))
 
@@ -184,7 +184,7 @@ def blessed(trial: Trial, event: Blessed, policy: Policy) -> Decision:
     running = trial.running
     if why_not(trial, event, policy) or running is None:
         return Decision(trial=trial)
-    words = f"is the known-good by the operator's word: {event.why}"
+    words = f"is the known-good by the operator's decision: {event.why}"
     if trial.phase is Phase.TRIAL:
         return bless(trial, event.at, words)
     if is_known_good(trial, running) and trial.phase not in AT_REST:

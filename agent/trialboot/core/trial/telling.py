@@ -145,7 +145,7 @@ def _resolved(before: Known, after: Known) -> _Told:
     """Return the event that closes a problem with no closing event, such as a worse network."""
     if not before.alarmed or not _is_well(after):
         return None
-    whole = f", and {_known_good(after.trial)} is kept whole" if after.trial.pinned else ""
+    whole = f", and {_known_good(after.trial)} is intact" if after.trial.pinned else ""
     return f"all is well again: the network is sound{whole}", ()
 
 

@@ -15,7 +15,7 @@ from trialboot.core.verify.running import RESTARTS_THAT_PROVE
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.words import WAITS_FOR_CONTRACT
 
-_FORGET: Final = "«trialboot contract --forget» has the next sound verdict learn it anew"
+_FORGET: Final = "«trialboot contract --forget» has the next sound verdict learn it again"
 
 
 def has_pod_network(cni: Cni) -> bool:

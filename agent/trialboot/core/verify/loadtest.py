@@ -220,7 +220,7 @@ def excuse_refusal(check: Check, others: Iterable[Check], *, changed: bool) -> C
     whole = {c.name for c in others if c.answer is CheckAnswer.PASS} >= _CNI_CHECKS
     if check.answer is CheckAnswer.PASS or not (changed or whole):
         return check
-    why = "the CNI itself was changed since" if changed else "the CNI is whole without it"
+    why = "the CNI itself was changed since" if changed else "the CNI works without it"
     notes = (*(f"{reason} ({why})" for reason in check.reasons), *check.notes)
     return replace(check, answer=CheckAnswer.PASS, reasons=(), notes=notes, conclusive=False)
 
@@ -232,7 +232,7 @@ def _judge_objects(manifest: Manifest, test: LoadTest) -> tuple[list[str], list[
     for refusal in refusals(manifest, test):
         words = (
             f"load test: {refusal.name}: program {refusal.program} is refused by "
-            f"{test.release} ({refusal.error}), {manifest.release} took it: {refusal.log}"
+            f"{test.release} ({refusal.error}), {manifest.release} accepted it: {refusal.log}"
         )
         if refusal.doubt:
             notes.append(f"{words}; {refusal.doubt}")
@@ -263,7 +263,7 @@ def _doubt(manifest: Manifest, test: LoadTest, digest: str, program: str) -> str
     """Return why the refusal of a program proves nothing; empty if it is conclusive."""
     kept = next((one for one in manifest.objects if one.digest == digest), None)
     if kept is None or why_no_evidence(kept):
-        return "it is no evidence: the kernel it was kept on is not known to have taken it"
+        return "this proves nothing: the kernel it was kept on is not known to have accepted it"
     if kept.used and program not in {used.name for used in kept.used}:
         return "the CNI did not use that program"
     if kept.shipped:
@@ -314,5 +314,5 @@ def _probe_notes(manifest: Manifest, test: LoadTest) -> Iterator[str]:
             error = f"{probe.result.error}: {last}" if last else probe.result.error
             yield (
                 f"load test: {test.release} refuses «{probe.name}» ({error}), "
-                f"{manifest.release} took it"
+                f"{manifest.release} accepted it"
             )

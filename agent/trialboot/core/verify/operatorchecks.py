@@ -109,5 +109,5 @@ def _last_line(text: str) -> str:
 
 def _describe_exit(code: int | None, seconds: float) -> str:
     if code is None:
-        return f"no end within {seconds:.0f} s"
+        return f"timed out after {seconds:.0f} s"
     return f"ended by signal {-code}" if code < 0 else f"exit {code}"

@@ -86,7 +86,7 @@ def parse_target(text: str) -> Target:
     """
     ways = tuple(_way(word) for word in text.split())
     if not ways:
-        raise ValueError("there is nothing in it")
+        raise ValueError("it is empty")
     return Target(text=" ".join(text.split()), ways=ways)
 
 

@@ -219,7 +219,7 @@ class BootNext(TrialBlock):
     def _partitions(self, mount: Mount) -> list[Partition]:
         """Return the ESP's partition, or those of the RAID's members that are in sync."""
         if mount.file_system != "vfat":
-            raise LoaderError(f"{self.folder} is no ESP: {mount.file_system}")
+            raise LoaderError(f"{self.folder} is not an ESP: {mount.file_system}")
         if mount.is_read_only:
             raise LoaderError(f"{self.folder} is mounted read-only")
         if not self.is_on_array and (reason := against_partition(self.host, mount)):
@@ -241,7 +241,7 @@ class BootNext(TrialBlock):
         """
         other = self._other_next()
         taken = f"BootNext is taken: the firmware starts {other} next"
-        return f"{taken}; «efibootmgr -N» takes that back" if other else ""
+        return f"{taken}; «efibootmgr -N» clears it" if other else ""
 
     def _other_next(self) -> str:
         """Return what BootNext starts if somebody else has set it; otherwise empty."""

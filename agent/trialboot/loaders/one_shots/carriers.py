@@ -80,7 +80,7 @@ def read_once(host: Host, carrier: Carrier) -> tuple[str | Unknown, str]:
     if found:
         return found.read_once(), found.why_hidden()
     has_left = (
-        "what is booted once lies on a disk that has left its RAID: add it and wait for the "
+        "the one-shot is stored on a disk that has left its RAID: add it and wait for the "
         "rebuild, or take it out of the machine"
     )
     return "", has_left if host.exists(SET_IN_THIS_BOOT) else ""

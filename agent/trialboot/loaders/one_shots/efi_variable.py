@@ -54,4 +54,4 @@ def set_variable(host: Host, name: str, value: str) -> None:
             else:
                 efivariables.remove(host, name, LOADER_VENDOR)
     except UnicodeEncodeError as error:
-        raise LoaderError(f"{name} cannot say «{value!r}»: it is no text") from error
+        raise LoaderError(f"{name} cannot hold «{value!r}»: it is not text") from error

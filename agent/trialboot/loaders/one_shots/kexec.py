@@ -70,7 +70,7 @@ class Kexec(TrialBlock):
     @property
     def description(self) -> str:
         """A description for the operator."""
-        return "kexec at the next reboot in order, which resets no device"
+        return "kexec at the next clean reboot, which resets no device"
 
     def against(self) -> tuple[str, ...]:
         """Return why a reboot of this host would start no candidate by kexec."""
@@ -89,7 +89,7 @@ class Kexec(TrialBlock):
         """
         self.write({ONCE: "", KNOWN_BY: token})
         if self.pending():
-            raise LoaderError(f"{self.place} still has what was taken")
+            raise LoaderError(f"{self.place} still has the one-shot that was used")
 
     def why_hidden(self) -> str:
         """Return an empty reason: the block is where the menu is."""

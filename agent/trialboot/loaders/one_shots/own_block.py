@@ -51,7 +51,7 @@ class OwnBlock(TrialBlock):
         mount = known(mount_of(self.host, self.folder))
         uuid = known(udev_words(self.host, mount.device)).get("ID_FS_UUID", "")
         if not _UUID.fullmatch(uuid):
-            raise LoaderError(f"udev tells no UUID of the file system on {self.folder}")
+            raise LoaderError(f"udev reports no UUID of the file system on {self.folder}")
         return uuid
 
 
@@ -61,5 +61,5 @@ def against_partition(host: Host, mount: Mount) -> str:
     if isinstance(kind, Unknown):
         return f"the device of {mount.place} is not known: {kind.why}"
     if kind != "partition":
-        return f"{mount.place} is no plain partition: {kind}"
+        return f"{mount.place} is not a plain partition: {kind}"
     return f"{mount.place} is mounted read-only" if mount.is_read_only else ""

@@ -154,5 +154,5 @@ def _read_serial(host: Host, member: ArrayMember) -> str | Unknown:
         return words
     uuid = _UUID.match(words.get("ID_FS_UUID_SUB", "").upper())
     if not uuid:
-        return Unknown(f"udev tells no UUID of {member.device} as a member of {member.array}")
+        return Unknown(f"udev reports no UUID of {member.device} as a member of {member.array}")
     return f"{uuid[1]}-{uuid[2]}"

@@ -119,7 +119,7 @@ class TrialBlock(ABC):
         is_mounted = any(mount.place == self.folder for mount in known_mounts(self.host))
         if is_mounted or not self.may_be_set():
             return ""
-        return f"what is booted once lies on {self.folder}, which is not mounted: mount it"
+        return f"the one-shot is stored on {self.folder}, which is not mounted: mount it"
 
     def may_be_set(self) -> bool:
         """Return whether there may be a one-shot, as far as that is known without the block."""

@@ -57,9 +57,9 @@ def parse_configuration(path: str, raw: bytes) -> CniConfiguration | Unknown:
         plugins = _plugins(path, raw)
         types = tuple(_plugin_type(plugin) for plugin in plugins)
     except (ValueError, RecursionError) as error:
-        return Unknown(f"{shown}: it is no JSON: {printable(str(error))}")
+        return Unknown(f"{shown}: it is not JSON: {printable(str(error))}")
     except (KeyError, TypeError):
-        return Unknown(f"{shown}: it is no CNI configuration")
+        return Unknown(f"{shown}: it is not a CNI configuration")
     if not types:
         return Unknown(f"{shown}: it names no plugin")
     held = (kind for plugin in plugins for kind in _delegates_in(plugin))

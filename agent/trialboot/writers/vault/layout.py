@@ -40,7 +40,7 @@ def modules_folder(host: Host, boot_set: BootSet) -> Path:
     name.
     """
     if "/" in boot_set.release or boot_set.release.startswith("."):
-        raise VaultError(f"«{boot_set.release}» is no name of a module tree")
+        raise VaultError(f"«{boot_set.release}» is not the name of a module tree")
     return host.path(modules_of(boot_set))
 
 

@@ -65,7 +65,7 @@ def damage_of(host: Host, boot_set: BootSet, kept: Tree) -> str:
         return f"the kept {bare} is only a link to a module of another kernel"
     identity = tree_identity(kept)
     is_whole = identity == boot_set.modules or identity == _recorded_identity(host, boot_set)
-    return "" if is_whole else "the kept modules are not what was kept"
+    return "" if is_whole else "the kept modules have changed since they were kept"
 
 
 def fill_draft(host: Host, boot_set: BootSet, source: str, draft: Path, cache: Cache) -> str:

@@ -113,7 +113,7 @@ def restore_modules(host: Host, boot_set: BootSet, cache: Cache | None = None) -
         return ""
     if not modules_folder(host, boot_set).is_dir():
         raise VaultError(
-            f"{MODULES}/{boot_set.release} is not whole, and {shown(boot_set.fingerprint)} was "
+            f"{MODULES}/{boot_set.release} is incomplete, and {shown(boot_set.fingerprint)} was "
             "kept without its modules: install its kernel's package again"
         )
     try:

@@ -51,7 +51,7 @@ def check_share(host: Host, needed: int) -> None:
     if has + needed > MOST:
         raise VaultRoomError(
             f"the vault may take {MOST // MEBIBYTE} MiB: it has {_mebibytes(has)} MiB, and "
-            f"{_mebibytes(needed)} MiB would come by copies"
+            f"{_mebibytes(needed)} MiB would be added by copies"
         )
 
 

@@ -70,7 +70,7 @@ def test_all_wait_for_the_first_one() -> None:
 
 def test_a_fresh_proof_still_counts_as_trying() -> None:
     assert answer(says("a", Said.SOUND, 571)) == wait(
-        "a has just proven it, and shows first that it lasts"
+        "a has just proven it, and its soak time has not passed"
     )
     assert answer(says("a", Said.SOUND, 570)) == turn("proven by 1: this node is next")
 
@@ -210,7 +210,7 @@ def test_who_is_next_counts_only_for_others_that_call_for_a_reboot(
 
 @pytest.mark.parametrize("answer", [Answer.WAIT, Answer.FAILED, Answer.AWAY])
 def test_a_no_becomes_a_permission_that_others_learn_of(answer: Answer) -> None:
-    told = "by the operator's word, although worker-1 tries it first"
+    told = "by the operator's decision, although worker-1 tries it first"
     assert overruled(Permission(answer=answer, why="worker-1 tries it first")) == turn(told)
 
 

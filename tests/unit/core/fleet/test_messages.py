@@ -70,9 +70,9 @@ def test_failures_that_are_misspelt_are_one_and_told(text: str) -> None:
 
 def test_what_cannot_be_read_is_told_with_what_is_taken_instead() -> None:
     assert board(soak="30", failures="0", node__a="{", node__b="{}").unread == (
-        "soak: «30» is no time such as 30m, so a day is taken",
-        "failures: «0» is no number from 1 on, so 1 is taken",
-        "node.a: it is no JSON",
+        "soak: «30» is not a duration such as 30m, so one day is used",
+        "failures: «0» is not a positive number, so 1 is used",
+        "node.a: it is not JSON",
         "node.b: `is` is none of next, trying, sound, worse, refused",
     )
 

@@ -40,13 +40,13 @@ def test_a_patched_object_needs_no_patch() -> None:
 @pytest.mark.parametrize(
     ("raw", "why"),
     [
-        (b"", "it is no little-endian ELF64 file"),
-        (b"\x7fELF\x01\x01" + bytes(100), "it is no little-endian ELF64 file"),
-        (b"\x7fELF\x02\x02" + bytes(100), "it is no little-endian ELF64 file"),
-        (with_half_word(MACHINE, 62), "it is no object of eBPF"),
-        (with_half_word(KIND, 2), "it is no object of eBPF"),
+        (b"", "it is not a little-endian ELF64 file"),
+        (b"\x7fELF\x01\x01" + bytes(100), "it is not a little-endian ELF64 file"),
+        (b"\x7fELF\x02\x02" + bytes(100), "it is not a little-endian ELF64 file"),
+        (with_half_word(MACHINE, 62), "it is not an eBPF object"),
+        (with_half_word(KIND, 2), "it is not an eBPF object"),
         (with_half_word(58, 40), "its sections are described by 40 bytes, not 64"),
-        (elf64({".text": b"code"}), "it is no object of eBPF"),
+        (elf64({".text": b"code"}), "it is not an eBPF object"),
         (CILIUM[:-200], "cut short"),
         (CILIUM[:80], "cut short"),
     ],
@@ -124,7 +124,7 @@ def test_a_pinning_that_is_no_number_is_left_alone() -> None:
 
 def test_a_btf_that_does_not_begin_as_one_is_refused() -> None:
     broken = bytes(CILIUM).replace(MAGIC, b"\0\0\0")
-    with pytest.raises(ValueError, match="does not begin as BTF does"):
+    with pytest.raises(ValueError, match="has an invalid header"):
         patched(broken)
 
 
@@ -149,7 +149,7 @@ def test_a_type_of_a_kind_that_is_not_known_is_refused() -> None:
 
 @pytest.mark.parametrize(
     ("offset", "size", "why"),
-    [(64, len(CILIUM), "a section is not whole"), (len(CILIUM) - 9, 9, "cut short or damaged")],
+    [(64, len(CILIUM), "a section is incomplete"), (len(CILIUM) - 9, 9, "cut short or damaged")],
 )
 def test_a_section_that_ends_too_early_is_refused(offset: int, size: int, why: str) -> None:
     content = bytearray(CILIUM)

@@ -76,11 +76,11 @@ def test_a_section_without_bytes_in_the_file_is_not_there() -> None:
 @pytest.mark.parametrize(
     ("raw", "why"),
     [
-        (b"", "it is no little-endian ELF64 file"),
-        (FILE[:63], "it is no little-endian ELF64 file"),
-        (b"\xfd7zXZ" + b"\0" * 99, "it is no little-endian ELF64 file"),
-        (changed(4, "B", 1), "it is no little-endian ELF64 file"),
-        (changed(5, "B", 2), "it is no little-endian ELF64 file"),
+        (b"", "it is not a little-endian ELF64 file"),
+        (FILE[:63], "it is not a little-endian ELF64 file"),
+        (b"\xfd7zXZ" + b"\0" * 99, "it is not a little-endian ELF64 file"),
+        (changed(4, "B", 1), "it is not a little-endian ELF64 file"),
+        (changed(5, "B", 2), "it is not a little-endian ELF64 file"),
         (changed(WIDTH, "<H", 40), "its sections are described by 40 bytes, not 64"),
         (changed(COUNT, "<H", 6), NO_TABLE),
         (changed(OFFSET_OF_TABLE, "<Q", 1 << 63), NO_TABLE),

@@ -98,7 +98,9 @@ def test_utf_16_is_told(encoding):
 
 def test_a_file_that_nobody_has_written_by_hand_is_refused_at_once():
     row = b"a = b\n"
-    assert wrong(row * 30_000) == [(1, "this file has more than 128 KiB: it is no configuration")]
+    assert wrong(row * 30_000) == [
+        (1, "this file has more than 128 KiB: too large for a configuration")
+    ]
     assert wrong(b"# comment\n" * 13_000) == []
 
 

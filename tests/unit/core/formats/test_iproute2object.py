@@ -49,7 +49,7 @@ def test_the_programs_of_both_forms_are_named(name: str) -> None:
 @pytest.mark.parametrize("raw", [b"", OLD[:80], OLD[:2000], elf64({".text": b"code"})])
 def test_what_is_no_whole_object_has_neither_form_nor_names(raw: bytes) -> None:
     for read in (is_of_iproute2, parse_object, program_names):
-        with pytest.raises(ValueError, match=r"no little-endian|cut short|no object"):
+        with pytest.raises(ValueError, match=r"not a little-endian|cut short|not an eBPF"):
             read(raw)
 
 

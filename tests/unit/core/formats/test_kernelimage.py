@@ -31,8 +31,8 @@ def test_a_banner_without_an_end_is_cut() -> None:
 @pytest.mark.parametrize(
     ("image", "why"),
     [
-        (b"", "it is no kernel image of a form that is known"),
-        (b"MZ" * 0x300, "it is no kernel image of a form that is known"),
+        (b"", "it is not a kernel image in a known format"),
+        (b"MZ" * 0x300, "it is not a kernel image in a known format"),
         (kernel_image("6.1")[:0x400], "the kernel image has no version banner"),
         (kernel_image(""), "the kernel image has no version banner"),
         (kernel_image("6" * 65), "the kernel image has no version banner"),

@@ -7,7 +7,7 @@ import pytest
 from trialboot.core.formats.scripthead import against_start
 
 MARK = b"\xef\xbb\xbf"
-WINDOWS = "has the line ends of Windows"
+WINDOWS = "has Windows line endings"
 
 
 @pytest.mark.parametrize(

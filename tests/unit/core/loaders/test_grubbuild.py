@@ -105,8 +105,8 @@ def test_a_uefi_program_is_told_apart_by_its_code():
 
 # --- what is built in -------------------------------------------------------------------------
 
-NO_IMAGE = Unknown("it is no image of grub-mkimage")
-NO_END = Unknown("what is built into it has no end")
+NO_IMAGE = Unknown("it was not made by grub-mkimage")
+NO_END = Unknown("its list of built-in modules is damaged")
 
 
 def reader(content):

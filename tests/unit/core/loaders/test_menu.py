@@ -377,7 +377,7 @@ def test_a_script_is_run_as_grub_runs_it(text, default):
         ("blscfg\n", "line 7: it goes on in another file: «blscfg»"),
         ("configfile /x\n", "line 7: another file has the menu: «/x»"),
         ("while true; do echo x; done\n", "line 7: its loops do not end"),
-        ("submenu 'a' {\n" * 16_000, "line 67: more than 60 blocks lie within one another"),
+        ("submenu 'a' {\n" * 16_000, "line 67: more than 60 blocks are nested"),
         (f"eval '{'m { ' * 100}'\n", "line 7: in a text, line 1: more than 60 blocks"),
         (
             "function f {\n if [ $cmdpath ]; then return; fi\n set default=b\n}\nf\n",

@@ -242,7 +242,7 @@ def test_a_host_that_has_nothing_of_ours_has_no_default_behind_ours():
 
 def test_a_default_before_ours_that_the_loader_found_by_itself_is_not_known():
     before = Before(default="auto-windows")
-    assert "finds it by itself" in why_not(
+    assert "whether it finds this entry" in why_not(
         wanted_entry(made([*FILES, OUR_FILE], default=OURS, before=before))
     )
 
@@ -380,7 +380,7 @@ def test_an_entry_that_was_not_read_may_come_first_too():
 @pytest.mark.parametrize("setting", ["once", "default", "file"])
 def test_what_the_loader_finds_by_itself_is_not_known(setting):
     asked: dict[str, Any] = {setting: "auto-windows"}
-    assert "finds it by itself" in answer(**asked)
+    assert "whether it finds this entry" in answer(**asked)
 
 
 def test_no_entry_at_all_is_an_empty_menu():

@@ -76,10 +76,10 @@ def test_an_image_of_a_version_of_its_own_sorts_by_that():
     [
         ({"command_line": b"a\x01b"}, "control characters"),
         ({"command_line": b"a\nb"}, "control characters"),
-        ({"command_line": b"\xff"}, "no UTF-8"),
-        ({"uname": b"\xff"}, "no UTF-8"),
-        ({"uname": b"../x"}, "no kernel release"),
-        ({"os_release": b"\xff"}, ".osrel is no UTF-8"),
+        ({"command_line": b"\xff"}, "not UTF-8"),
+        ({"uname": b"\xff"}, "not UTF-8"),
+        ({"uname": b"../x"}, "not a kernel release"),
+        ({"os_release": b"\xff"}, ".osrel is not UTF-8"),
     ],
 )
 def test_odd_texts_are_refused(texts, because):
@@ -127,13 +127,13 @@ def test_what_no_firmware_would_start_has_no_sections(raw):
 @pytest.mark.parametrize(
     ("raw", "because"),
     [
-        (RAW[:1024], "does not lie in the file"),
-        (image_parts(linux=b""), "does not lie in the file"),
+        (RAW[:1024], "is outside the file"),
+        (image_parts(linux=b""), "is outside the file"),
         (
             image_parts(linux=b"a", linu2=b"b").replace(b".linu2", b".linux"),
             "two sections .linux",
         ),
-        (RAW.replace(b".linux\0\0\x06\0\0\0", b".linux\0\0\x01\x02\0\0"), "does not lie"),
+        (RAW.replace(b".linux\0\0\x06\0\0\0", b".linux\0\0\x01\x02\0\0"), "is outside the file"),
     ],
 )
 def test_a_damaged_file_is_refused(raw, because):

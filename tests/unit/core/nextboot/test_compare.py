@@ -139,7 +139,7 @@ def test_each_part_of_a_boot_set_is_told(then: BootDetail, row: tuple[str, ...])
 
 
 MAKE_IT = (
-    "make it anew (update-initramfs -u -k 6.2-new, or dracut -f --kver 6.2-new), and then the "
+    "rebuild it (update-initramfs -u -k 6.2-new, or dracut -f --kver 6.2-new), and then the "
     "boot menu (update-grub)"
 )
 
@@ -389,7 +389,7 @@ def test_unsigned_modules_are_a_danger_where_signatures_are_demanded() -> None:
     before = with_files(BEFORE, FILE)
     forced = replace(then, options=(("MODULE_SIG_FORCE", "y"),))
     (row,) = [r for r in changes(before, forced, USE) if r.subject == "vxlan signature"]
-    assert (row.risk, row.why) == (Risk.DANGER, "the next kernel takes signed modules only")
+    assert (row.risk, row.why) == (Risk.DANGER, "the next kernel accepts signed modules only")
     never = with_files(BEFORE, replace(FILE, signed=False))
     (row,) = [r for r in changes(never, forced, USE) if r.subject == "vxlan signature"]
     assert (row.before, row.after, row.risk) == ("not signed", "not signed", Risk.DANGER)

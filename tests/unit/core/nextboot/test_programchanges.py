@@ -181,7 +181,7 @@ def test_another_shim_is_told_with_its_versions() -> None:
         *(Kind.LOADER_REPLACED, f"{ESP}/shimx64.efi", "15.8", "16.1"),
         "caution",
     )
-    assert "trialboot cannot take it back" in row.why
+    assert "trialboot cannot undo it" in row.why
 
 
 @pytest.mark.parametrize("version", ["", "15.8"])

@@ -216,7 +216,7 @@ def test_each_pair_of_boot_set_and_cni_is_asked_once(
 
 def test_without_an_answer_what_was_refused_stays_refused() -> None:
     before = _refused(shipped=True)
-    silent = replace(FOUND, programs="cni-2", unknown="it did not come to its end")
+    silent = replace(FOUND, programs="cni-2", unknown="it did not finish")
     kept = remembered(before, silent)
     assert (kept.refused, kept.programs, kept.unknown) == (
         before.refused,
@@ -236,9 +236,9 @@ def test_without_an_answer_what_was_refused_stays_refused() -> None:
 def test_a_report_is_read_from_its_last_whole_line() -> None:
     line = json.dumps(plain(_report(YES)))
     assert parse_report(f"garbage\r\n{line}\r\n", "n") == _report(YES)
-    assert parse_report(f"{line}\n", "other") == Unknown("its result is of another machine")
+    assert parse_report(f"{line}\n", "other") == Unknown("its result is from another machine")
     for cut in ("", line, f"{line[:50]}\n", "[" * 100_000 + "\n", "{}\n", "7\n"):
-        assert parse_report(cut, "n") == Unknown("it did not come to its end")
+        assert parse_report(cut, "n") == Unknown("it did not finish")
 
 
 def test_the_words_that_explain_come_first() -> None:

@@ -15,7 +15,7 @@ def left(**states: str) -> tuple[HalfDone, ...]:
 
 
 CONFIGURE = "dpkg --configure -a"
-STOPPED = "dpkg was stopped in the middle of its records"
+STOPPED = "dpkg was interrupted while updating its database"
 CUT_OFF = "dnf's transaction 7 has not ended"
 
 

@@ -257,11 +257,14 @@ def test_notes_become_transactions(notes: tuple[Note, ...], ends: list[str]) -> 
 @pytest.mark.parametrize(
     ("notes", "why"),
     [
-        ((note("begin", 5, 300),), "apt-get (process 300) is gone and never told its end"),
+        ((note("begin", 5, 300),), "apt-get (process 300) is gone and never reported its end"),
         ((note("begin", 5, boot=OLDER),), "power loss or reset"),
         ((note("begin", 5), RUN[0]), "it was stopped before it began to change anything, and"),
-        ((note("begin", 5), note("begin", 6, 200, "dpkg")), "dpkg began before its end was told"),
-        ((RUN[1],), "its beginning was not told"),
+        (
+            (note("begin", 5), note("begin", 6, 200, "dpkg")),
+            "dpkg began before it reported its end",
+        ),
+        ((RUN[1],), "its start was not reported"),
         (RUN, ""),
     ],
 )
@@ -369,19 +372,19 @@ OVER: dict[str, tuple[Note, bool, str]] = {
     "its leader was killed, and so was its dpkg": (
         note("begin", 899, 300),
         False,
-        "apt-get (process 300) is gone and never told its end",
+        "apt-get (process 300) is gone and never reported its end",
     ),
     "nobody leads it, and a note was heard lately": (note("begin", 300, chain=()), False, ""),
     "nobody leads it, and it is silent": (
         note("begin", LONG_AGO, chain=()),
         False,
-        "it never told its end",
+        "it never reported its end",
     ),
     "nobody leads it, and its dpkg is at work": (note("begin", LONG_AGO, chain=()), True, ""),
     "its leader stays, and it is silent": (
         note("begin", LONG_AGO, name="aptitude"),
         False,
-        "it never told its end",
+        "it never reported its end",
     ),
     "its leader stays, and its dpkg is at work": (
         note("begin", LONG_AGO, name="aptitude"),
@@ -429,6 +432,7 @@ def history(**more: str) -> HistoryRecord:
     return HistoryRecord(**{"start": BEGUN, "end": "2026-11-25  12:01:00", **more})
 
 
+INTERRUPTED = "dpkg was interrupted while updating its database"
 POSTFIX = HalfDone(name="postfix", architecture="amd64", state="half-configured")
 
 CONDITIONS: dict[str, tuple[Condition, State, str]] = {
@@ -446,12 +450,12 @@ CONDITIONS: dict[str, tuple[Condition, State, str]] = {
     "dpkg's records left in the middle": (
         Condition(updates=("0001",)),
         State.FAILED,
-        "dpkg was stopped in the middle of its records",
+        INTERRUPTED,
     ),
     "a package half done, and dpkg's records left in the middle": (
         Condition(half_done=(POSTFIX,), updates=("0001",), history=history(error="x")),
         State.FAILED,
-        "postfix is half-configured; dpkg was stopped in the middle of its records; apt says: x",
+        f"postfix is half-configured; {INTERRUPTED}; apt says: x",
     ),
     "apt wrote down an error": (
         Condition(history=history(error="Sub-process dpkg exited unexpectedly")),
@@ -461,7 +465,7 @@ CONDITIONS: dict[str, tuple[Condition, State, str]] = {
     "apt wrote down no end": (
         Condition(half_done=(POSTFIX,), history=history(end="")),
         State.INTERRUPTED,
-        "apt never wrote down its end",
+        "apt never logged its end",
     ),
     "an error of an earlier run": (
         Condition(history=history(start="2026-11-25T11:59:59Z", error="x")),
@@ -472,7 +476,7 @@ CONDITIONS: dict[str, tuple[Condition, State, str]] = {
     "a database that cannot be read": (
         Condition(half_done=Unknown("status: no"), updates=Unknown("updates: no")),
         State.CLOSED,
-        "whether it is whole is not known: status: no; updates: no",
+        "whether it completed is not known: status: no; updates: no",
     ),
     "dnf says that it was not ended": (
         Condition(unfinished=("dnf: transaction 3 was not ended",)),
@@ -482,12 +486,12 @@ CONDITIONS: dict[str, tuple[Condition, State, str]] = {
     "what dnf says is unknown, the rest broken": (
         Condition(unfinished=Unknown("history: no"), updates=("0001",)),
         State.FAILED,
-        "dpkg was stopped in the middle of its records",
+        INTERRUPTED,
     ),
     "one half unknown, the other broken": (
         Condition(half_done=Unknown("status: no"), updates=("0001",)),
         State.FAILED,
-        "dpkg was stopped in the middle of its records",
+        INTERRUPTED,
     ),
 }
 

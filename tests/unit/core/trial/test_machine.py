@@ -558,7 +558,7 @@ def test_what_the_operator_allows_is_that_very_boot_set() -> None:
     decision = step(replace(STEADY, refused=REFUSED), ALLOW, ARMED)
     allowed = decision.trial
     assert (allowed.refused, allowed.allowed) == (None, (REFUSED.fingerprint,))
-    assert last_line(decision) == ("allow: the operator wants 6.1-new to be tried all the same")
+    assert last_line(decision) == ("allow: the operator wants 6.1-new to be tried anyway")
     assert outcome(allowed, seen(LACKING)) == f"armed: {PIN_AND_TRY}"
     other = choice("other", "", "", "ice is missing")
     assert outcome(allowed, seen(other)) == "steady"
@@ -635,7 +635,7 @@ def test_what_somebody_boots_once_is_waited_for_and_the_change_is_armed_after_it
 def test_what_is_armed_makes_way_for_what_somebody_boots_once() -> None:
     waiting = step(WAITING, seen(NEW, OTHER), ARMED).trial
     told = [moment.text for moment in waiting.story]
-    assert told[0] == "armed no more: somebody has set «other» to boot once"
+    assert told[0] == "no longer armed: somebody has set «other» to boot once"
     # Had it been left armed, it would be condemned where «other» does not come up.
     assert step(waiting, booted(GOOD), ARMED).trial.condemned == ()
     assert step(waiting, seen(NEW, None), ARMED).trial.phase is Phase.ARMED
@@ -717,7 +717,7 @@ def test_where_packages_lack_room_the_generation_before_is_given_up(phase: Phase
     assert decision.todo == (GiveUp(GOOD.boot_set),)
     assert decision.trial.previous is None
     assert last_line(decision) == (
-        "6.1-good, from before the known-good, is kept no longer: "
+        "6.1-good, from before the known-good, is no longer kept: "
         "a kernel takes 90 MiB, 3 MiB are free"
     )
     assert step(decision.trial, CROWDED, ARMED) == Decision(trial=decision.trial)

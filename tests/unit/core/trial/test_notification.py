@@ -179,7 +179,7 @@ def test_the_end_of_what_was_bad_is_told_once_all_is_well():
     assert tell_all(well, worse, damaged, well, well) == [*bad, "resolved"]
     assert tell_all(well, worse, rebooted, well) == [*bad, "resolved"]
     (told,) = notifications(replace(well, alarmed=True), well, AT)
-    assert told.text == "all is well again: the network is sound, and 6.1-good is kept whole"
+    assert told.text == "all is well again: the network is sound, and 6.1-good is intact"
     unpinned = replace(well, trial=replace(well.trial, pinned=False))
     (told,) = notifications(replace(well, alarmed=True), unpinned, AT)
     assert told.text == "all is well again: the network is sound"

@@ -31,7 +31,7 @@ def test_after_another_boot_no_trial_goes_on_and_nothing_else_is_lost(phase: Pha
     assert (found.todo, trial.phase, trial.candidate) == ((), Phase.STEADY, None)
     assert (trial.known_good, trial.pinned, trial.cordon) == (GOOD.boot_set, True, True)
     assert (trial.condemned, trial.hold) == ((FAILED,), HOLD)
-    assert trial.story[-1].text == "the record counts again that an older release could not read"
+    assert trial.story[-1].text == "restored the record that an older release could not read"
 
 
 def test_a_candidate_whose_trial_nobody_saw_is_armed_anew_and_not_condemned() -> None:

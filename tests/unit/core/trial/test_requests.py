@@ -62,7 +62,7 @@ def test_what_is_armed_is_withdrawn_by_the_next_snapshot_and_armed_again_after_t
 ):
     held = step(WAITING, HOLD, ARMED).trial
     assert held.story[-1].text == "held by the operator: freeze until Monday"
-    withdrawn = ("steady: ForgetOnce", "armed no more: the operator holds changes")
+    withdrawn = ("steady: ForgetOnce", "no longer armed: the operator holds changes")
     assert done(held, seen(NEW)) == withdrawn
     rest = step(held, seen(NEW), ARMED).trial
     assert outcome(rest, seen(NEW)) == "steady"
@@ -145,7 +145,7 @@ def test_a_blessed_boot_set_goes_back_to_the_one_before_it(phase: Phase) -> None
 def test_a_trial_is_blessed_on_the_operators_word() -> None:
     assert done(TRYING, BLESS) == (
         "steady: Keep new, PinKnownGood new, ForgetOnce spent, uncordon",
-        "blessed: 6.1-new is the known-good by the operator's word: I looked",
+        "blessed: 6.1-new is the known-good by the operator's decision: I looked",
     )
 
 
@@ -162,7 +162,7 @@ def test_the_known_good_that_could_not_be_proven_is_blessed_after_a_rollback() -
     for trial in (BACK, STRANDED):
         end, story = done(trial, BLESS)
         assert end == "recovered: uncordon"
-        assert story.startswith("recovered: 6.1-good is the known-good by the operator's word")
+        assert story.startswith("recovered: 6.1-good is the known-good by the operator's decision")
 
 
 def test_the_first_known_good_may_be_blessed_too() -> None:

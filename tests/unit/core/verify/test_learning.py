@@ -21,14 +21,14 @@ from trialboot.core.words import WAITS_FOR_CONTRACT
 
 NOW = datetime(2026, 1, 1, 12, 0, 30, tzinfo=timezone.utc)
 CILIUM_HERE = CILIUM.cni.configuration
-BROKEN = Unknown("it is no JSON")
+BROKEN = Unknown("it is not JSON")
 YOUNG = Unlearned(why="too young", seconds=9.0, until="12:05 UTC")
 NEXT = f"{WAITS_FOR_CONTRACT}: there is none yet, and the next sound verdict learns one"
 UNTIL = f"{WAITS_FOR_CONTRACT} until 12:05 UTC at least: "
 NEEDS_ONE = "a trial needs a contract of this node, and there is none yet: "
 LOST = (
     "what this node's network promises is lost (damaged): «trialboot contract --forget» has the "
-    "next sound verdict learn it anew"
+    "next sound verdict learn it again"
 )
 
 
@@ -113,7 +113,7 @@ STATES: dict[
     "it has not joined yet": (
         None, None, Unlearned(why="not Ready"), f"{NEEDS_ONE}not Ready"
     ),
-    "why is not known": (None, None, BROKEN, f"{NEEDS_ONE}it is no JSON"),
+    "why is not known": (None, None, BROKEN, f"{NEEDS_ONE}it is not JSON"),
     "the operator has forgotten it": (
         (), CILIUM_HERE, None, NEXT
     ),

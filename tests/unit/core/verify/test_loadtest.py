@@ -58,17 +58,22 @@ def test_a_refusal_of_what_was_taken_before_is_proof(kept: KeptObject) -> None:
     (reason,) = check.reasons
     assert reason == (
         f"load test: {kept.name}: program tail_ipv6 is refused by 6.18.5-cloud (E2BIG),"
-        " 6.12.57+deb13-amd64 took it: BPF program is too large. Processed 1000001 insn"
+        " 6.12.57+deb13-amd64 accepted it: BPF program is too large. Processed 1000001 insn"
     )
 
 
 @pytest.mark.parametrize(
     ("kept", "result", "release", "why"),
     [
-        (replace(COMPILED, control=Unknown("no memory")), REFUSED, "6.18.5", "no evidence"),
-        (replace(COMPILED, control=REFUSED), REFUSED, "6.18.5", "no evidence"),
-        (replace(COMPILED, digest="another"), REFUSED, "6.18.5", "no evidence"),
-        (replace(SHIPPED, used=()), REFUSED, "6.18.5", "no evidence"),
+        (
+            replace(COMPILED, control=Unknown("no memory")),
+            REFUSED,
+            "6.18.5",
+            "this proves nothing",
+        ),
+        (replace(COMPILED, control=REFUSED), REFUSED, "6.18.5", "this proves nothing"),
+        (replace(COMPILED, digest="another"), REFUSED, "6.18.5", "this proves nothing"),
+        (replace(SHIPPED, used=()), REFUSED, "6.18.5", "this proves nothing"),
         (SHIPPED, replace(REFUSED, program="cali_debug"), "6.18.5", "did not use that program"),
         (COMPILED, REFUSED, "6.1.0-40-amd64", "it was compiled for a newer kernel"),
         (COMPILED, REFUSED, "6.12.43+deb13-amd64", "it was compiled for a newer kernel"),
@@ -125,7 +130,7 @@ def test_a_probe_that_only_the_kernel_before_took_is_a_note() -> None:
     (note,) = load_check(replace(KEPT, probes=(took,)), found, BOOT).notes
     assert note == (
         "load test: 6.18.5-cloud refuses «bpf_set_retval» (EINVAL: R1 is not a scalar),"
-        " 6.12.57+deb13-amd64 took it"
+        " 6.12.57+deb13-amd64 accepted it"
     )
     assert load_check(KEPT, found, BOOT).notes == ()
 
@@ -229,7 +234,7 @@ def test_a_refusal_is_proof_while_the_cni_is_not_whole(ill: str) -> None:
 def test_a_refusal_beside_a_cni_that_is_whole_is_a_note() -> None:
     found = excuse_refusal(REFUSED_CHECK, WHOLE, changed=False)
     assert (found.answer, found.conclusive) == (CheckAnswer.PASS, False)
-    assert found.notes == ("too large (the CNI is whole without it)",)
+    assert found.notes == ("too large (the CNI works without it)",)
 
 
 def test_a_refusal_of_what_the_cni_no_longer_is_is_a_note() -> None:

@@ -39,7 +39,7 @@ def ended(
         (4, b"", CheckAnswer.NO_VERDICT, "said nothing (exit 4)"),
         (127, b"x: not found", CheckAnswer.NO_VERDICT, "said «x: not found» (exit 127)"),
         (-9, b"", CheckAnswer.NO_VERDICT, "said nothing (ended by signal 9)"),
-        (None, b"a\rb\r", CheckAnswer.NO_VERDICT, "said «b» (no end within 30 s)"),
+        (None, b"a\rb\r", CheckAnswer.NO_VERDICT, "said «b» (timed out after 30 s)"),
         (2, b"\x1b[31mred\xff\0", CheckAnswer.FAIL, "said «?[31mred\\xff?» (exit 2)"),
         (2, b"y" * 999, CheckAnswer.FAIL, f"said «{'y' * 200}...» (exit 2)"),
     ],
@@ -92,7 +92,7 @@ WANTED_UNCLEAR = ended(None, b"", "wanted.d/20-f", WANTED)
             (),
             (
                 "wanted.d/10-e said «poor» (exit 2)",
-                "wanted.d/20-f said nothing (no end within 30 s)",
+                "wanted.d/20-f said nothing (timed out after 30 s)",
             ),
         ),
         ((WANTED_FAILS,), CheckAnswer.PASS, (), ("wanted.d/10-e said «poor» (exit 2)",)),

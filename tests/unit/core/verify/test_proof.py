@@ -49,8 +49,8 @@ def test_a_target_is_understood(text: str, ways: tuple[Way, ...]) -> None:
 @pytest.mark.parametrize(
     ("text", "told"),
     [
-        ("", "there is nothing in it"),
-        ("  ", "there is nothing in it"),
+        ("", "it is empty"),
+        ("  ", "it is empty"),
         ("tcp", "'tcp' is not «gateway»"),
         ("tcp://node-2:443", "'tcp://node-2:443' is not «gateway»"),
         ("TCP://10.0.0.1:1", "is not «gateway»"),

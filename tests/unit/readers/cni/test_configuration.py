@@ -69,13 +69,13 @@ def test_an_empty_folder_of_a_distribution_is_passed_over(tmp_path: Path) -> Non
 @pytest.mark.parametrize(
     ("content", "why_not"),
     [
-        (b"{", "it is no JSON: "),
-        (b"[" * 100_000, "it is no JSON: "),
-        (b"\xff\xfe\xff", "it is no JSON: "),
-        (b"[]", "it is no CNI configuration"),
-        (b"7", "it is no CNI configuration"),
-        (b'{"plugins": [{"kind": "calico"}]}', "it is no CNI configuration"),
-        (b'{"plugins": [{"type": ["calico"]}]}', "it is no CNI configuration"),
+        (b"{", "it is not JSON: "),
+        (b"[" * 100_000, "it is not JSON: "),
+        (b"\xff\xfe\xff", "it is not JSON: "),
+        (b"[]", "it is not a CNI configuration"),
+        (b"7", "it is not a CNI configuration"),
+        (b'{"plugins": [{"kind": "calico"}]}', "it is not a CNI configuration"),
+        (b'{"plugins": [{"type": ["calico"]}]}', "it is not a CNI configuration"),
         (b'{"plugins": []}', "it names no plugin"),
     ],
 )
@@ -111,7 +111,7 @@ def test_a_file_without_an_end_is_unknown(tmp_path: Path) -> None:
 def test_a_pipe_is_not_waited_for(tmp_path: Path) -> None:
     write(tmp_path, f"{FOLDER}/kubeconfig", b"")
     os.mkfifo(tmp_path / "etc/cni/net.d/00-pipe.conf")
-    assert why(tmp_path) == f"{FOLDER}/00-pipe.conf: it is no plain file"
+    assert why(tmp_path) == f"{FOLDER}/00-pipe.conf: it is not a regular file"
 
 
 def test_a_link_to_nowhere_is_unknown_and_not_absent(tmp_path: Path) -> None:
@@ -217,4 +217,4 @@ def test_the_digest_is_that_of_both_files(tmp_path: Path) -> None:
 
 def test_what_a_configuration_names_can_be_shown() -> None:
     assert parse_configuration("a.conf", b'{"type": "a\\u001bb"}').plugins == ("a b",)
-    assert parse_configuration("\x1b.conf", b"7").why == ".conf: it is no CNI configuration"
+    assert parse_configuration("\x1b.conf", b"7").why == ".conf: it is not a CNI configuration"
