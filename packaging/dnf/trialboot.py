@@ -1,8 +1,8 @@
 # noqa: INP001  dnf loads it by its path
-"""dnf4 plugin: tells trialboot when a transaction begins, with its plan, and when it has ended.
+"""dnf4 plugin: notifies trialboot when a transaction begins, with its plan, and when it ends.
 
-It leaves the notes that apt's hook leaves, through that hook. No trouble of ours reaches dnf.
-For the distribution's own Python (3.6 and later): dnf and the standard library alone.
+It calls apt's hook to write the notes. No error in this plugin reaches dnf.
+It runs on the distribution's Python (3.6 and later), and uses only dnf and the standard library.
 """
 
 import atexit
@@ -18,7 +18,7 @@ HOOK = "/usr/lib/trialboot/package-hook"
 NOTICE = "/usr/lib/trialboot/package-notice"
 SPOOL = Path("/var/lib/trialboot/spool")
 PATIENCE = 10
-"""Seconds for one program of ours; the hook takes milliseconds."""
+"""The timeout for each of our programs, in seconds; the hook takes milliseconds."""
 
 ACTIONS = {
     "Removed": "remove",
@@ -30,7 +30,7 @@ ACTIONS = {
 
 
 class Trialboot(dnf.Plugin):
-    """Begin and end of dnf's transactions on this host; silent below another root."""
+    """Reports the start and end of dnf's transactions, unless they use another installroot."""
 
     name = "trialboot"
 
@@ -39,12 +39,12 @@ class Trialboot(dnf.Plugin):
         self._running = False
 
     def pre_transaction(self):
-        """Leave the plan before the first package is touched."""
+        """Leave a note with the plan before the first package is touched."""
         with suppress(Exception):
             self._begin()
 
     def transaction(self):
-        """Leave a note that all is done."""
+        """Leave a note that the transaction has ended."""
         with suppress(Exception):
             self._end()
 
@@ -69,17 +69,17 @@ class Trialboot(dnf.Plugin):
 
 
 def plan_line(item):
-    """Give one step of the plan; as in apt's, the name comes first."""
+    """Return one line of the plan; as in apt's plan, the name comes first."""
     action = ACTIONS.get(item.action_name, item.action_name.lower())
     version = f"{item.epoch or 0}:{item.version}-{item.release}"
     return f"{item.name} {action} {version}.{item.arch}\n"
 
 
 def leave_note(event, plan=""):
-    """Let the hook write a note; it takes a plan behind the first empty line, as from apt.
+    """Run the hook to write a note; as with apt, the plan follows the first empty line.
 
-    The plan is handed over as a file: dnf runs with SIGPIPE at its default, and a hook that ended
-    before it has read a pipe would take dnf with it.
+    The plan is passed as a file, because dnf leaves SIGPIPE at its default: a hook that exited
+    without reading a pipe would kill dnf.
     """
     with tempfile.TemporaryFile() as told:
         told.write(f"\n{plan}".encode("utf-8", "replace"))
@@ -94,5 +94,5 @@ def leave_note(event, plan=""):
 
 
 def run(argv, **options):
-    """Run a program of ours to its end, whatever its end is."""
+    """Run one of our programs to completion, and ignore its exit status."""
     subprocess.run(argv, check=False, timeout=PATIENCE, **options)

@@ -1,11 +1,11 @@
-# The board of a fleet: with it, the nodes of this cluster try a changed boot one after the other,
-# and a candidate that fails on one node is not tried by the next.
+# The rollout board of a fleet. With it, the nodes of this cluster try a changed boot one after the
+# other, and a candidate that fails on one node is not tried by the next.
 #
 #   kubectl apply -f fleet.yaml
 #
 # Apply it once in each cluster, with the rights of an administrator. It starts no pod.
 #
-# To end it, delete the ConfigMap and nothing else: each node then decides for itself again.
+# To turn it off, delete only the ConfigMap: each node then decides for itself again.
 #   kubectl -n trialboot-system delete configmap trialboot-fleet
 # Without the Role, nodes could not see that the board is gone, and would try no candidate at all.
 #
@@ -22,19 +22,19 @@ metadata:
 # There are no settings in this file, so that applying it again changes none. To change one:
 #   kubectl -n trialboot-system patch configmap trialboot-fleet --type=merge -p '{"data":{"gate":"open"}}'
 #
-#   gate      asks    nodes go one after the other (the default)
-#             open    all nodes may go at once: for a fix in a hurry
-#             closed  no node may go
-#   soak      30m     for so long a fresh proof still counts as a trial that runs
-#   failures  1       so many failures stop a candidate that 16 nodes have proven; before, one does
+#   gate      asks    nodes try a change one after the other (the default)
+#             open    all nodes may try it at once: for an urgent fix
+#             closed  no node may try it
+#   soak      30m     how long a successful trial still counts as running
+#   failures  1       how many failures stop a candidate that 16 nodes have proven; until then, one
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: trialboot-fleet
   namespace: trialboot-system
 ---
-# Nodes may read the board and change it, with the credential that each kubelet has. They get no
-# other right: they cannot create or delete it, nor read anything else.
+# Nodes may read and change the board, with their kubelet's credential. They get no other right:
+# they cannot create or delete it, or read anything else.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -60,8 +60,8 @@ roleRef:
   kind: Role
   name: trialboot-fleet
 ---
-# A Role cannot say "only your own entry". This policy does: a node that was broken into can speak
-# for itself, but not for others, and cannot change a setting. People are not concerned by it.
+# A Role cannot express "only your own entry", but this policy can: a compromised node can write its
+# own entry, but not those of others, and cannot change a setting. It does not apply to people.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

@@ -1,14 +1,14 @@
-# The package for rpm systems. packaging/build-rpm hands in the version and the files of the
-# checkout; it builds with Debian's rpmbuild as well, which has no macros of systemd and Python: so
-# what they would say is written out. noarch, but bound to the Python it was built with.
+# The package for rpm systems. packaging/build-rpm passes in the version and the files of the
+# checkout. It also builds with Debian's rpmbuild, which lacks the systemd and Python macros, so
+# their expansions are written out. noarch, but tied to the Python version it was built with.
 
 %{!?trialboot_version:%{error:build it with packaging/build-rpm}}
 %{!?_unitdir:%global _unitdir /usr/lib/systemd/system}
 %{!?_tmpfilesdir:%global _tmpfilesdir /usr/lib/tmpfiles.d}
 %{!?python3_sitelib:%global python3_sitelib %(python3 -Ic "import sysconfig as s; n = s.get_scheme_names(); print(s.get_path('purelib', 'deb_system' if 'deb_system' in n else s.get_default_scheme(), {'base': '/usr', 'platbase': '/usr'}))")}
-# dracut, which is the only one to read its module of ours, brings bash.
+# Only dracut reads our dracut module, and dracut already requires bash.
 %global __requires_exclude ^/bin/bash$
-# Everything of ours that package managers and initrds call, in one place on all distributions.
+# The folder for our programs that package managers and initrds call, the same on all distributions.
 %global ours /usr/lib/trialboot
 %global services trialbootd.service trialboot-metrics.socket trialboot-before-reboot.service trialboot-ask.service trialboot-take.service trialboot-kexec.service trialboot-boot-check.service trialboot-load-test.service trialboot-late-start.timer trialboot-standstill.service trialboot-drill.service trialboot-mark.service
 
@@ -33,7 +33,7 @@ Requires:       python3-pyroute2 >= 0.6.4
 Requires:       python3-pyyaml >= 5.4.1
 Requires:       python3-systemd >= 234
 Requires:       systemd >= 249
-# Its actions plugin does not know «mode», and would refuse every run of dnf5 for our file.
+# Older actions plugins do not know «mode», so our file would make every run of dnf5 fail.
 Conflicts:      libdnf5-plugin-actions < 5.2.6.2
 
 %description
@@ -48,7 +48,7 @@ After installation it only observes and reports, until the operator arms it.
 
 %prep
 %setup -q
-# One version: of the package, of the distribution, of the program.
+# The rpm package, the Python distribution and the program must have the same version.
 grep -qxF 'version = "%{version}"' pyproject.toml
 grep -qxF '__version__ = "%{version}"' agent/trialboot/__init__.py
 
@@ -138,11 +138,11 @@ python3 -m compileall -q -s %{buildroot} \
 %config(noreplace) %{_sysconfdir}/grub.d/09_trialboot
 %config(noreplace) %{_sysconfdir}/default/grub.d/trialboot.cfg
 
-# What stays after removal, to be deleted by hand: /var/lib/trialboot, /boot/trialboot (with
-# systemd-boot: trialboot on the partition that it reads) and /usr/lib/trialboot/kept. The boot sets
-# in there are the host's only copies of what last worked.
+# These stay after removal and must be deleted by hand: /var/lib/trialboot, /boot/trialboot (with
+# systemd-boot: the folder trialboot on the partition that it reads) and /usr/lib/trialboot/kept.
+# The boot sets there are the host's only copies of what last worked.
 
-# What «trialboot install» wrote gives way before our files come: its units would count before them.
+# Remove the files of «trialboot install» before ours are unpacked: its units would override ours.
 %pre
 if [ -x %{ours}/remove-local-files ]; then
     echo "trialboot: this package takes the place of what «trialboot install» wrote."
@@ -158,7 +158,7 @@ fi
 if [ -d /run/systemd/system ]; then
     systemctl daemon-reload >/dev/null 2>&1 || :
 fi
-# A drop-in outlives a removal, and may arm this host again.
+# A drop-in survives a removal, and may arm this host again.
 if [ "$1" -eq 1 ]; then
     armed=$(grep -lE "^[[:space:]]*mode[[:space:]]*=[[:space:]]*[\"']armed" \
         /etc/trialboot/trialboot.toml /etc/trialboot/trialboot.d/*.toml 2>/dev/null | tail -n 1) || :
@@ -170,27 +170,28 @@ if [ "$1" -eq 1 ]; then
 fi
 exit 0
 
-# An upgrade asks for no preset: units that 0.1.0 or 0.2.0 did not have are enabled as the daemon is.
+# An upgrade applies no presets: enable the units that 0.1.0 or 0.2.0 lacked, if the daemon is
+# enabled.
 %triggerun -- trialboot < 0.3.0
 ! systemctl --quiet is-enabled trialbootd.service 2>/dev/null ||
     systemctl --no-reload enable trialboot-ask.service trialboot-take.service \
         trialboot-drill.service trialboot-mark.service >/dev/null 2>&1 || :
 exit 0
 
-# The daemon is stopped first: then nothing arms the boot loader again, and it is given back to the
-# host. May be done twice. A failure is told and never keeps the package.
+# Stop the daemon first, so that nothing arms the boot loader again, then give the boot loader back
+# to the host. This is idempotent. A failure is reported and never blocks the removal.
 %preun
 [ "$1" -eq 0 ] || exit 0
 if [ -d /run/systemd/system ]; then
     systemctl --no-reload disable --now %{services} >/dev/null 2>&1 || :
     systemctl stop 'trialboot-*' >/dev/null 2>&1 || :
-    # A worker that was stopped half-way counts as failed: nothing of ours stays in that list.
+    # An interrupted worker counts as failed: clear our units from the list of failed units.
     systemctl reset-failed 'trialboot*' >/dev/null 2>&1 || :
 else
     systemctl --no-reload disable %{services} >/dev/null 2>&1 || :
 fi
-# Without GRUB, a vault and a record there is nothing to give back. Where there is a record, the
-# partition of systemd-boot may only not be mounted: the default in its variables is ours.
+# Without GRUB, a vault or a record there is nothing to give back. If there is a record,
+# systemd-boot's partition may just be unmounted, while the default in its variables is still ours.
 if [ ! -e /boot/grub/grub.cfg ] && [ ! -e /boot/trialboot ] && [ ! -e /efi/trialboot ] &&
     [ ! -e /boot/efi/trialboot ] && [ ! -e /var/lib/trialboot/decision.json ]; then
     exit 0
@@ -213,15 +214,15 @@ exit 0
 if [ -d /run/systemd/system ]; then
     systemctl daemon-reload >/dev/null 2>&1 || :
     if [ "$1" -ge 1 ]; then
-        # Ours come after the kubelet and k3s, whose start may never end: where the daemon still waits
-        # for it, it starts now.
+        # Our units are ordered after the kubelet and k3s, whose start may never finish. If the
+        # daemon is still waiting for them, start it now.
         timeout 20 systemctl try-restart trialbootd.service trialboot-metrics.socket >/dev/null 2>&1 || :
         if systemctl list-jobs --no-legend trialbootd.service 2>/dev/null | grep -q 'start *waiting'; then
             systemctl start --no-block --job-mode=ignore-dependencies trialbootd.service || :
         fi
     fi
 fi
-# What «trialboot doctor --set» wrote, as long as it says so itself.
+# Remove the files that «trialboot doctor --set» wrote, if they still have its header.
 if [ "$1" -eq 0 ]; then
     for setting in /etc/default/grub.d/trialboot-panic.cfg /etc/trialboot/watchdog-in-initrd \
         /etc/systemd/system.conf.d/50-trialboot-watchdog.conf; do
@@ -232,15 +233,16 @@ if [ "$1" -eq 0 ]; then
         esac
     done
 fi
-# The menu without our entry.
+# Regenerate GRUB's menu without our entry.
 if [ "$1" -eq 0 ] && [ -e /boot/grub/grub.cfg ] && command -v update-grub >/dev/null; then
     update-grub || echo "trialboot: update-grub failed; run it again by hand." >&2
 fi
 exit 0
 
-# Firmware, modules and kernels that come or go in a transaction that no hook of dnf told of, bare
-# rpm above all. Names are matched as they stand in the package, before any link: both spellings.
-# «un» runs before the first file is removed, the others when all is done. Never fails.
+# Catches firmware, modules and kernels that change in a transaction that no dnf hook reported,
+# mainly with bare rpm. Paths are matched as in the package, without resolving symlinks, so both
+# spellings are listed. «un» runs before the first file is removed, the others at the end. Never
+# fails.
 %transfiletriggerun -- /usr/lib/firmware /usr/lib/modules /lib/firmware /lib/modules /boot
 [ -x %{ours}/package-hook ] || exit 0
 DPKG_FRONTEND_LOCKED='' DPKG_HOOK_ACTION=rpm-trigger \

@@ -1,6 +1,6 @@
 ---
-# Installs trialboot on Debian nodes, sets them up alike and arms them, one after the other. Nothing is
-# rebooted. Run it again for new nodes and for new settings.
+# Installs trialboot on Debian nodes, gives them the same settings and arms them, one at a time.
+# Nothing is rebooted. Run it again for new nodes and for new settings.
 - name: Install trialboot and arm it
   hosts: "{{ nodes | default('nodes') }}"
   serial: "{{ at_once | default(1) }}"

@@ -1,6 +1,6 @@
 ---
-# Upgrades Debian nodes and reboots those that boot something else then: one, another one, a tenth of
-# them, and then half of them at a time. Nobody follows a node that has not proven its change.
+# Upgrades Debian nodes and reboots those whose next boot changes, in batches: one node, another
+# one, a tenth, and then half of them at a time. The play stops if a node does not prove its change.
 - name: Upgrade nodes
   hosts: "{{ nodes | default('nodes') }}"
   serial: [1, 1, 10%, 50%]
@@ -15,7 +15,8 @@
       tags: packages
 
     - name: Wait until nothing speaks against a reboot
-      # 3 while nothing is armed: the change is held or refused, and waiting does not help.
+      # Exit status 3 while nothing is armed: the change is held or refused, so waiting does not
+      # help.
       ansible.builtin.shell: >-
         trialboot may-reboot || { test $? = 3 &&
         case "$(trialboot status --json)" in *'"phase": "armed"'*) false ;; esac; }
@@ -34,8 +35,8 @@
     - name: Reboot, and wait for the end of the trial
       ansible.builtin.reboot:
         reboot_command: "{{ reboot_command | default(omit) }}"
-        # Says no until this boot has a verdict, and through the rollback after a bad one. A stranded
-        # node needs a human at once. 3: another reboot is safe, and would try nothing.
+        # Fails until this boot has a verdict, and during the rollback after a bad one. A stranded
+        # node needs a human at once. Exit status 3: another reboot is safe, and would try nothing.
         test_command: >-
           state=$(trialboot status --json) &&
           if ! echo "$state" | grep -q '"phase": "stranded"'; then
