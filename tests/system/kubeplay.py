@@ -10,7 +10,7 @@ from typing import Final
 from tests.fakes.apiserver import ApiServer
 from tests.system.clusternode import Node
 
-_MOST_PODS: Final = 200
+_MAX_PODS: Final = 200
 
 
 @dataclass
@@ -41,7 +41,7 @@ class Kubernetes:
         """Have so many more pods, wherever there is room."""
         for _ in range(replicas):
             self._numbers += 1
-            assert self._numbers < _MOST_PODS
+            assert self._numbers < _MAX_PODS
             self.api.cluster.pods.add(str(self._numbers))
 
     def drain(self, name: str) -> None:

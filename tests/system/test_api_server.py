@@ -16,7 +16,7 @@ from tests.unit.cluster.test_node import NOTICE, PROVEN, TRIAL
 from trialboot.cluster.api import Api, ConflictError
 from trialboot.cluster.board import has_policies, read_board, write_entry
 from trialboot.core.errors import ClusterAwayError, RefusedError
-from trialboot.core.fleet.messages import MOST_BYTES
+from trialboot.core.fleet.messages import MAX_BYTES
 from trialboot.host.door import utc_now
 from trialboot.workers import node
 from trialboot.writers import store
@@ -120,7 +120,7 @@ OWN, OTHER = "node.node-a", "node.node-b"
 DATA = {OWN: "mine", OTHER: "theirs", "gate": "asks"}
 WRITES = "a node writes only its own entry"
 REMOVES = "a node removes only its own entry"
-LONG = f"an entry has {MOST_BYTES} characters at most"
+LONG = f"an entry has {MAX_BYTES} characters at most"
 FROZEN = "a node adds no binary data, and makes nothing immutable"
 METADATA = "a node leaves the metadata as they are"
 
@@ -139,8 +139,8 @@ def board(kube):
     [
         ({"data": {OWN: "new"}}, None),
         ({"data": {OWN: None}}, None),
-        ({"data": {OWN: "x" * MOST_BYTES}}, None),
-        ({"data": {OWN: "x" * (MOST_BYTES + 1)}}, LONG),
+        ({"data": {OWN: "x" * MAX_BYTES}}, None),
+        ({"data": {OWN: "x" * (MAX_BYTES + 1)}}, LONG),
         ({"data": {OTHER: "new"}}, WRITES),
         ({"data": {"node.node-c": "new"}}, WRITES),
         ({"data": {"gate": "open"}}, WRITES),

@@ -14,7 +14,7 @@ from trialboot.core.facts import BootId, Package
 from trialboot.core.packages.change import difference
 from trialboot.core.packages.note import Note
 from trialboot.core.packages.transaction import (
-    NOT_TOLD,
+    NO_REPORT,
     ClockReading,
     Journal,
     State,
@@ -229,5 +229,9 @@ def test_a_run_that_no_hook_told_of_is_found_all_the_same(debian: Installed) -> 
     debian.run("rm", "/etc/dpkg/dpkg.cfg.d/trialboot")
     debian.run("dpkg", "-i", toys.file_name("toy-a", "1.0"))
     (one,) = daemon.look()
-    assert (one.manager, one.state, changes(one)) == (NOT_TOLD, State.CLOSED, {"toy-a": "→1.0"})
+    assert (one.manager, one.state, changes(one)) == (
+        NO_REPORT,
+        State.CLOSED,
+        {"toy-a": "→1.0"},
+    )
     assert daemon.look() == []

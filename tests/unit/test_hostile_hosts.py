@@ -37,7 +37,7 @@ pytestmark = [*needs_kmod, pytest.mark.deep]
 
 STATE: Final = "/var/lib/trialboot"
 HUGE: Final = 5 << 20
-MOST_MEMORY: Final = 64 << 20
+MAX_MEMORY: Final = 64 << 20
 CODES: Final = frozenset({0, 1, 69, 74, 75, 77, 78})
 """Exit codes of trialboot(1)."""
 
@@ -336,4 +336,4 @@ def test_five_mebibytes_in_any_file_cost_less_than_64(path: str, least: int) -> 
     for name in ("huge", "huge text"):
         with spoiled("armed_for_a_trial", (path, HARMS[name])) as host:
             used = memory(host) - least
-        assert used < MOST_MEMORY, f"{name}: {used >> 20} MiB"
+        assert used < MAX_MEMORY, f"{name}: {used >> 20} MiB"

@@ -75,7 +75,7 @@ class Judging:
         phase = self._runner.decision.trial.phase
         self._runner.advance(judgement)
         if self._runner.decision.trial.phase is not phase:
-            self._snapshots.tell_stale()  # the next boot is decided again
+            self._snapshots.mark_stale()  # the next boot is decided again
         self.verifications.end(self._until_next())
         if judgement.verdict.outcome is Outcome.SOUND:
             self._jobs.start(KEEP_OBJECTS, may_be_masked=True)

@@ -22,7 +22,7 @@ from trialboot.readers import spool
 from trialboot.writers import store
 
 JOURNAL: Final = f"{store.STATE}/transactions.json"
-MOST_BYTES: Final = 8 << 20
+MAX_BYTES: Final = 8 << 20
 """The maximum size of the journal. Ours has a limited number of rows, and memory is tight."""
 
 
@@ -38,7 +38,7 @@ class PackageRuns:
         size = 0
         with suppress(OSError):  # `store.load` returns what is wrong with the file
             size = self._host.path(JOURNAL).stat().st_size
-        if size > MOST_BYTES:
+        if size > MAX_BYTES:
             why = f"{JOURNAL} has {size} bytes, more than a journal may have"
         else:
             journal = store.load(self._host, JOURNAL, tuple[Transaction, ...])
@@ -50,7 +50,7 @@ class PackageRuns:
         except StoreError as error:  # a read-only disk must not end the daemon
             done = str(error)
         text = f"{why}; {done}, a new journal begins"
-        record_repair.tell(self._host, JOURNAL, text, is_repaired=True)
+        record_repair.report_loss(self._host, JOURNAL, text, is_repaired=True)
         return ()
 
     @property

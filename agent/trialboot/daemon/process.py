@@ -257,7 +257,7 @@ class Daemon:
             raise HostError(why)
         self._requested.append(event)
         self._loop.set_timer("requests", 0)
-        self._snapshots.tell_stale()
+        self._snapshots.mark_stale()
 
     def _why_not(self, request: Request) -> str:
         """Return why `_request` would refuse a request now; empty if it would not."""
@@ -282,7 +282,7 @@ class Daemon:
     def _reload(self) -> None:
         self._read_settings()
         self._loop.set_timer("node", 0)  # the kubeconfig may have changed
-        self._snapshots.tell_stale()
+        self._snapshots.mark_stale()
         self._verifications.request()
         self._snapshots.request()
 

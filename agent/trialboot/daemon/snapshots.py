@@ -136,7 +136,7 @@ class Snapshots:
         """Accept the last snapshot as the basis of decisions."""
         self.stale = self._changed
 
-    def tell_stale(self) -> None:
+    def mark_stale(self) -> None:
         """Publish that the next boot may have changed; a snapshot will show how."""
         self.stale = True
         self._publisher.write()

@@ -52,7 +52,7 @@ from trialboot.writers import power, store
 
 TRY_AGAIN: Final = 300.0
 """Seconds after which the rest of a decision is performed again."""
-UNKNOWN_AT_MOST: Final = 86400.0
+MAX_UNKNOWN_SECONDS: Final = 86400.0
 """Seconds for which a host stays pinned while its wanted boot set is unknown."""
 DELAYED: Final = 60.0
 """Seconds after which a reboot that waits for other work is tried again."""
@@ -200,7 +200,7 @@ class TrialRunner:
             if self.mode is Mode.ARMED:
                 self._clear_give_back_failure()  # the wanted boot set can be tried again
             return
-        left = UNKNOWN_AT_MOST - self._unknown.seconds()
+        left = MAX_UNKNOWN_SECONDS - self._unknown.seconds()
         if left > 0:
             self._loop.set_timer("unknown", left)
         else:

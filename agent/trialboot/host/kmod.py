@@ -17,7 +17,7 @@ from typing import Final
 from trialboot.core.errors import HostError
 from trialboot.host.clibrary import Functions, bind
 
-MOST: Final = 64 << 20
+MAX_MODULE_BYTES: Final = 64 << 20
 """The maximum size of a module file, packed or unpacked, in bytes."""
 
 LIBKMOD: Final = "libkmod.so.2"
@@ -66,17 +66,19 @@ _ZSTD_FUNCTIONS: Final[Functions] = {
 }
 
 
-def unpack_xz(packed: bytes, *, most: int = MOST) -> memoryview:
+def unpack_xz(packed: bytes, *, most: int = MAX_MODULE_BYTES) -> memoryview:
     """Unpack one xz stream to at most `most` bytes. Raises `HostError`."""
     return _joined(_pieces_of_xz(packed), lzma.LZMAError, most)
 
 
-def unpack_gzip(packed: bytes, *, most: int = MOST) -> memoryview:
+def unpack_gzip(packed: bytes, *, most: int = MAX_MODULE_BYTES) -> memoryview:
     """Unpack one gzip member to at most `most` bytes. Raises `HostError`."""
     return _joined(_pieces_of_gzip(packed), zlib.error, most)
 
 
-def unpack_zstd(packed: bytes, *, library: str = LIBZSTD, most: int = MOST) -> memoryview:
+def unpack_zstd(
+    packed: bytes, *, library: str = LIBZSTD, most: int = MAX_MODULE_BYTES
+) -> memoryview:
     """Unpack zstd frames to at most `most` bytes. Raises `HostError`, also without the library."""
     zstd = bind(library, _ZSTD_FUNCTIONS)
     bound = zstd.ZSTD_decompressBound(packed, len(packed))
@@ -165,7 +167,7 @@ def _check_index(path: Path, known: MutableMapping[str, str]) -> None:
         with path.open("rb") as file:
             status = os.fstat(file.fileno())
             key = f"index:{status.st_dev}:{status.st_ino}:{status.st_size}:{status.st_ctime_ns}"
-            raw = b"" if key in known else file.read(min(status.st_size, MOST))
+            raw = b"" if key in known else file.read(min(status.st_size, MAX_MODULE_BYTES))
     except OSError as error:
         raise HostError(f"{path.name} cannot be read: {error.strerror}") from error
     if key in known:

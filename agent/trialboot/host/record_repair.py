@@ -57,7 +57,7 @@ def repair(host: Host, path: str, kind: type[_T], *, from_older: bool = False) -
         write_durably(host.path(path), content)
     records.write_copy(host, path, content)
     text += f"; {'its copy' if is_copy else source.name} took its place"
-    tell(
+    report_loss(
         host, path, f"{text}. Nothing else is lost: look for errors of this disk", is_repaired=True
     )
     return text
@@ -88,7 +88,7 @@ def _readable(host: Host, path: str, kind: type[_T], *, from_older: bool) -> Ite
 # --- reporting losses ---------------------------------------------------------------------------
 
 
-def tell(host: Host, path: str, text: str, *, is_repaired: bool = False) -> None:
+def report_loss(host: Host, path: str, text: str, *, is_repaired: bool = False) -> None:
     """Store a note about a record for the daemon. Never raises: nothing depends on the note."""
     with suppress(HostError, StoreError):
         loss = Loss(text=text, uptime=host.uptime(), is_repaired=is_repaired)

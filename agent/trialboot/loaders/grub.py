@@ -139,7 +139,7 @@ class Grub(Loader):
         wanted = wanted_entry(menu)
         lost = own_menu.read_lost(self.host, wanted.entry) if isinstance(wanted, Resolved) else ()
         if lost:
-            notes.append(own_menu.told(lost))
+            notes.append(own_menu.describe_lost(lost))
         if carrier not in {"", self.block.description}:
             notes.append(f"a candidate is booted once through {carrier}")
         if file_system == "xfs":

@@ -15,7 +15,7 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.grubbuild import (
     CODE,
-    MOST_SECTORS,
+    MAX_SECTORS,
     SECTION,
     SECTOR,
     BuiltIn,
@@ -249,7 +249,7 @@ def read_disk_image(host: Host, disk: str, boot_sector: bytes) -> bytes:
     first = read_written_sectors(host, disk, sector * SECTOR, SECTOR) if sector else b""
     if len(first) < SECTOR:
         return b""
-    image, room = [first], MOST_SECTORS
+    image, room = [first], MAX_SECTORS
     for start, count in following_sectors(first, sector):
         size = min(count, room) * SECTOR
         image.append(read_written_sectors(host, disk, start * SECTOR, size))

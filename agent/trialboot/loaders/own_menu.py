@@ -91,7 +91,7 @@ def read_lost(host: Host, entry: MenuEntry, good: BootSet | None = None) -> tupl
     )
 
 
-def told(lost: tuple[str, ...]) -> str:
+def describe_lost(lost: tuple[str, ...]) -> str:
     """Return a message about what the host's default entry has lost, and how to restore it."""
     is_initrd = all(item.startswith(_INITRD) for item in lost)
     where = "GRUB_EARLY_INITRD_LINUX_CUSTOM" if is_initrd else "GRUB_CMDLINE_LINUX"

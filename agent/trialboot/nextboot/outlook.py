@@ -223,7 +223,7 @@ def _objections(
     if trial.known_good is None or not trial.pinned:
         return objections(rows)
     lost = own_menu.read_lost(context.host, wanted.entry, trial.known_good)
-    return (*objections(rows), own_menu.told(lost)) if lost else objections(rows)
+    return (*objections(rows), own_menu.describe_lost(lost)) if lost else objections(rows)
 
 
 def _obstacles(

@@ -20,7 +20,7 @@ from trialboot.core.verify.facts import BpfObjects
 from trialboot.host import bpf
 from trialboot.host.door import Host
 
-MOST_PINS: Final = 10_000
+MAX_PINS: Final = 10_000
 _MAX_PROGRAMS: Final = 10
 _PINS: Final = "/sys/fs/bpf"
 _WORD: Final = regex(r"[0-9A-Za-z]+")
@@ -78,13 +78,13 @@ def _link_type(info: bytes) -> str:
 
 
 def _read_pins(folder: Path) -> tuple[str, ...]:
-    """Return the classes of the pins among at most `MOST_PINS` entries of the bpffs."""
-    entries = list(islice(_entries(folder), MOST_PINS + 1))
+    """Return the classes of the pins among at most `MAX_PINS` entries of the bpffs."""
+    entries = list(islice(_entries(folder), MAX_PINS + 1))
     paths = (os.path.relpath(path, folder) for path, is_folder in entries if not is_folder)
     names = (os.fsencode(path).decode(errors="replace") for path in paths)
     pins = {pin_class(f"{_PINS}/{name}") for name in names}
-    if len(entries) > MOST_PINS:
-        pins.add(f"... and what is beyond {MOST_PINS} entries")
+    if len(entries) > MAX_PINS:
+        pins.add(f"... and what is beyond {MAX_PINS} entries")
     return tuple(sorted(pins))
 
 

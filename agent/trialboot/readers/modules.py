@@ -26,7 +26,7 @@ from trialboot.host import kmod
 from trialboot.host.door import Host
 from trialboot.host.files import errors_as, opened
 from trialboot.host.hashes import Cache, is_module, key_of
-from trialboot.host.kmod import MOST, unpack_gzip, unpack_xz, unpack_zstd
+from trialboot.host.kmod import MAX_MODULE_BYTES, unpack_gzip, unpack_xz, unpack_zstd
 from trialboot.host.reading import read_attribute, read_whole
 
 _T = TypeVar("_T")
@@ -213,9 +213,9 @@ def _parse_file(host: Host, path: str, parse_text: Callable[[str], _T]) -> _T:
 
 
 def _text(host: Host, path: str) -> str:
-    """Read a text of at most `MOST` bytes. Raises `HostError`."""
+    """Read a text of at most `MAX_MODULE_BYTES` bytes. Raises `HostError`."""
     with errors_as(HostError, path):
-        raw = read_whole(host.path(path), MOST)
+        raw = read_whole(host.path(path), MAX_MODULE_BYTES)
     if b"\0" in raw:
         raise HostError(f"{path} is damaged: it is not text")
     return raw.decode(errors="replace")
@@ -292,13 +292,13 @@ def _read_file(descriptor: int, status: os.stat_result, ending: str) -> ModuleFi
     """Read an open module file. Raises `OSError`, and `HostError` if it cannot be unpacked."""
     if not stat.S_ISREG(status.st_mode):
         return Unknown("it is not a regular file")
-    if status.st_size > MOST:
-        return Unknown(f"it has more than {MOST >> 20} MiB")
+    if status.st_size > MAX_MODULE_BYTES:
+        return Unknown(f"it has more than {MAX_MODULE_BYTES >> 20} MiB")
     unpack = _UNPACK.get(f".{ending}")
     if unpack is None:
         return parse_module(lambda length, at: os.pread(descriptor, length, at), status.st_size)
     with os.fdopen(descriptor, "rb", closefd=False) as file:
-        content = unpack(file.read(MOST))
+        content = unpack(file.read(MAX_MODULE_BYTES))
     return parse_module(lambda length, at: bytes(content[at : at + length]), len(content))
 
 

@@ -20,8 +20,8 @@ from trialboot.core.verify.cni import PROFILES
 from trialboot.host.door import Host
 
 LARGEST: Final = 16 << 20
-MOST_BYTES: Final = 128 << 20
-MOST_FILES: Final = 512  # Calico's image has up to 384, in the order of their names
+MAX_BYTES: Final = 128 << 20
+MAX_FILES: Final = 512  # Calico's image has up to 384, in the order of their names
 _MAX_NAMES: Final = 10_000  # of one folder
 _FOLDER: Final = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 _FILE: Final = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
@@ -44,7 +44,7 @@ def read_objects(host: Host) -> tuple[tuple[CompiledObject, ...], tuple[str, ...
     """Return the objects, and sentences about those that were left out."""
     objects: list[CompiledObject] = []
     left_out: list[str] = []
-    bytes_left, over = MOST_BYTES, 0
+    bytes_left, over = MAX_BYTES, 0
     for name, descriptor in _open_files(host, left_out):
         try:
             status = os.fstat(descriptor)
@@ -53,7 +53,7 @@ def read_objects(host: Host) -> tuple[tuple[CompiledObject, ...], tuple[str, ...
             if status.st_size > LARGEST:
                 left_out.append(f"{name}: it is larger than {LARGEST >> 20} MiB")
                 continue
-            if len(objects) == MOST_FILES or status.st_size > bytes_left:
+            if len(objects) == MAX_FILES or status.st_size > bytes_left:
                 over += 1
                 continue
             with os.fdopen(descriptor, "rb", closefd=False) as stream:
@@ -63,7 +63,7 @@ def read_objects(host: Host) -> tuple[tuple[CompiledObject, ...], tuple[str, ...
         bytes_left -= len(content)
         objects.append(CompiledObject(name, content, shipped=not name.startswith("/")))
     if over:
-        left_out.append(f"{over} more: {MOST_FILES} files and {MOST_BYTES >> 20} MiB are read")
+        left_out.append(f"{over} more: {MAX_FILES} files and {MAX_BYTES >> 20} MiB are read")
     return tuple(objects), tuple(left_out)
 
 

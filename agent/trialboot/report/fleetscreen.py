@@ -7,7 +7,7 @@ from typing import Any, Final
 from trialboot.core.regex import regex
 from trialboot.core.words import Answer, Phase, Said
 from trialboot.report.following import next_boot, waits_for_fleet
-from trialboot.report.screens import MOST_LINES, to_the_minute
+from trialboot.report.screens import MAX_LINES, to_the_minute
 
 _WORDS: Final[Mapping[str, str]] = MappingProxyType(
     {
@@ -44,7 +44,7 @@ def fleet_lines(state: Mapping[str, Any], age: str) -> list[str]:
     lines = [parts, *_entry_lines(fleet)] if parts else []
     whose = ":" if fleet["answer"] == Answer.GO else ", by the operator's decision, although"
     reboot = next_boot(state) if waits else f"A reboot tries it{whose} {fleet['why']}."
-    for entry in fleet["entries"][:MOST_LINES]:  # its reason is already on its own line
+    for entry in fleet["entries"][:MAX_LINES]:  # its reason is already on its own line
         reboot = reboot.replace(f": {entry['why']}", "") if entry["why"] else reboot
     alone = ["«trialboot go-alone REASON» tries it here anyway."] if waits else []
     return [*lines, reboot, *alone, f"Asked {age} ago; each reboot asks again."]
@@ -67,7 +67,7 @@ def shown_part(part: str) -> str:
 
 def _entry_lines(fleet: Mapping[str, Any]) -> Iterator[str]:
     """Yield a line for each node's entry, the worst first, and a count of those not listed."""
-    listed = fleet["entries"][:MOST_LINES]
+    listed = fleet["entries"][:MAX_LINES]
     if not listed and fleet["answer"] != Answer.AWAY:
         yield "  no other node has reported on it"
     width = max((len(entry["node"]) for entry in listed), default=0)

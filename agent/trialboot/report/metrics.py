@@ -30,7 +30,7 @@ CHECKS: Final = tuple(
     check for check in CheckName if check not in {CheckName.HEALTHY, CheckName.CONTRACT}
 )
 """All checks except the two that never fail and end with the first contract."""
-MOST_CONDEMNED: Final = 8
+MAX_CONDEMNED: Final = 8
 """How many releases of failed boot sets are exported. A node remembers all of them."""
 _ANSWERS: Final = {str(CheckAnswer.PASS): 1.0, str(CheckAnswer.FAIL): 0.0}
 _ENDS: Final = ("blessed", "condemned", "recovered", "stranded")
@@ -97,7 +97,7 @@ def _boot_sets(state: _State) -> _Samples:
     failed = dict.fromkeys(item["release"] for item in reversed(state["condemned"]))
     releases = {
         "candidate": [state["candidate"]["release"]] if state["candidate"] else [],
-        "condemned": list(failed)[:MOST_CONDEMNED],
+        "condemned": list(failed)[:MAX_CONDEMNED],
         "refused": [state["refused"]["release"]] if state["refused"] else [],
     }
     return {(name, release): 1 for name, found in releases.items() for release in found}

@@ -14,7 +14,7 @@ from trialboot.report.following import (
 )
 from trialboot.report.wrapping import WIDTH, fill
 
-MOST_NOTICE: Final = 4
+MAX_NOTICE: Final = 4
 """The maximum number of lines. The scripts that print the notice stop after one more."""
 _PREFIX: Final = "trialboot: "
 UNPINNED: Final = "A pre-check failed, and nothing holds it back here"
@@ -68,7 +68,7 @@ def notice_lines(state: Mapping[str, Any]) -> list[str]:
     is_calm = state["phase"] in {Phase.STEADY, Phase.ARMED}
     more = "status" if state["report_only"] or has_worse_network(state) else "next"
     end = f"more: trialboot {more if is_calm else 'why'}"
-    return [f"{_PREFIX}{line}" for line in (*lines[:MOST_NOTICE], end)]
+    return [f"{_PREFIX}{line}" for line in (*lines[:MAX_NOTICE], end)]
 
 
 def _notices(state: Mapping[str, Any]) -> Iterator[str]:

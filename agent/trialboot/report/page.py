@@ -23,9 +23,9 @@ _RISKS: Final[Mapping[Risk, str]] = {
 }
 
 
-def trial_page(told: PastTrial, node: str, at: Timestamp) -> str:
+def trial_page(trial: PastTrial, node: str, at: Timestamp) -> str:
     """Return the page. `node` is the name of the host, and `at` the current time."""
-    boot, reason = told.boot, reason_of(told.boot)
+    boot, reason = trial.boot, reason_of(trial.boot)
     policy = "default-src 'none'; style-src 'unsafe-inline'"
     head = element(
         "head",
@@ -37,12 +37,12 @@ def trial_page(told: PastTrial, node: str, at: Timestamp) -> str:
     )
     main = element(
         "main",
-        element("h1", headline(told, node)),
+        element("h1", headline(trial, node)),
         *([element("p", reason, class_=f"lead {TONES[boot.end]}")] if reason else []),
-        *_section("What happened", [timeline(told), _moments(told)]),
-        *(part for past in (boot, *told.after) for part in (*_losses(past), *_untried(past))),
+        *_section("What happened", [timeline(trial), _moments(trial)]),
+        *(part for past in (boot, *trial.after) for part in (*_losses(past), *_untried(past))),
         *_section("What the candidate changes", _changes(boot)),
-        *_section("Before and after", [_comparison(told)]),
+        *_section("Before and after", [_comparison(trial)]),
         element("footer", f"Written {at} by trialboot {__version__}. Times are in UTC."),
     )
     return write_page(element("html", head, element("body", main), lang="en"))
@@ -52,11 +52,11 @@ def _section(title: str, inside: Sequence[Element]) -> list[Element]:
     return [element("section", element("h2", title), *inside)] if inside else []
 
 
-def _moments(told: PastTrial) -> Element:
+def _moments(trial: PastTrial) -> Element:
     """Return the moments as a numbered list; the timeline shows the same numbers."""
     rows = (
         element("li", element("time", _format_time(moment.at)), " ", moment.text)
-        for moment in told.story
+        for moment in trial.story
     )
     return element("ol", *rows, class_="moments")
 
@@ -131,12 +131,12 @@ def _changes(boot: PastBoot) -> list[Element]:
     return parts
 
 
-def _comparison(told: PastTrial) -> Element:
+def _comparison(trial: PastTrial) -> Element:
     """Return a table that compares this boot with the one before and the last one after it."""
     columns = [
-        *([("before", told.before)] if told.before else []),
-        ("trial" if told.boot.trial else "this boot", told.boot),
-        *(("after", past) for past in told.after[-1:]),
+        *([("before", trial.before)] if trial.before else []),
+        ("trial" if trial.boot.trial else "this boot", trial.boot),
+        *(("after", past) for past in trial.after[-1:]),
     ]
     away = [_seconds(past.away) if past.away else "" for _, past in columns]
     rows = (

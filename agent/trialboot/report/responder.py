@@ -8,8 +8,8 @@ import socket
 import time
 from collections.abc import Callable
 
-MOST_REQUEST = 8192
-MOST_CLIENTS = 16
+MAX_REQUEST = 8192
+MAX_CLIENTS = 16
 """The maximum number of connections. One more closes the oldest."""
 PATIENCE = 5.0
 _TYPE = "text/plain; version=0.0.4; charset=utf-8"
@@ -55,7 +55,7 @@ class _Client:
             if not self._response:
                 piece = self.connection.recv(4096)
                 self._request += piece
-                is_whole = b"\r\n\r\n" in self._request or len(self._request) >= MOST_REQUEST
+                is_whole = b"\r\n\r\n" in self._request or len(self._request) >= MAX_REQUEST
                 if piece and not is_whole:
                     return selectors.EVENT_READ
                 self._response = answer(self._request, page)
@@ -90,7 +90,7 @@ def serve(listener: socket.socket, page: Callable[[], bytes]) -> None:
                     selector.modify(client.connection, event, client)
                 else:
                     leave(client)
-            while clients and (len(clients) > MOST_CLIENTS or clients[0].until < time.monotonic()):
+            while clients and (len(clients) > MAX_CLIENTS or clients[0].until < time.monotonic()):
                 leave(clients[0])
 
 

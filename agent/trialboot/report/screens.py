@@ -26,8 +26,8 @@ from trialboot.report.notice import (
     unprotected_lines,
 )
 
-MOST_LINES: Final = 10
-MOST_REASONS: Final = 5
+MAX_LINES: Final = 10
+MAX_REASONS: Final = 5
 """How many reasons of a verdict `status` shows: a console has only 24 lines."""
 _MODALIAS: Final = regex(
     r"(pci|usb):v(?:0000)?([0-9A-F]{4})[dp](?:0000)?([0-9A-F]{4})(?=sv|d)", re.ASCII
@@ -102,10 +102,10 @@ def _verdict_lines(state: Mapping[str, Any]) -> list[str]:
         return [f"verdict: none on this boot yet{progress}"]
     renewed = "; a new one is pending" if state.get("verifying") else ""  # not in older states
     reasons, evidence = verdict["reasons"], verdict["evidence"]
-    more = len(reasons[MOST_REASONS:]) + len(evidence[1:])
+    more = len(reasons[MAX_REASONS:]) + len(evidence[1:])
     return [
         f"verdict: {verdict['outcome']}{renewed}",
-        *(f"  - {reason}" for reason in reasons[:MOST_REASONS]),
+        *(f"  - {reason}" for reason in reasons[:MAX_REASONS]),
         *(f"  evidence: {line}" for line in evidence[:1]),
         *([f"  … and {more} more: trialboot status --json"] if more else []),
     ]
@@ -285,9 +285,9 @@ def _device(alias: str) -> str:
 def _block(head: str, lines: Sequence[str]) -> list[str]:
     if not lines:
         return []
-    more = len(lines) - MOST_LINES
+    more = len(lines) - MAX_LINES
     rest = [f"  … and {more} more: trialboot next --json"] if more > 0 else []
-    return [f"{head}:", *(f"  {line}" for line in lines[:MOST_LINES]), *rest]
+    return [f"{head}:", *(f"  {line}" for line in lines[:MAX_LINES]), *rest]
 
 
 def reboot_lines(state: Mapping[str, Any]) -> list[str]:

@@ -28,8 +28,8 @@ from trialboot.core.words import Answer, Phase, Said
 from trialboot.report.statefile import FORMAT, without_names
 from trialboot.writers.store import Delivered
 
-MOST_TRANSACTIONS: Final = 10
-MOST_ENTRIES: Final = 20
+MAX_TRANSACTIONS: Final = 10
+MAX_ENTRIES: Final = 20
 """How many board entries the state file lists, the worst first. A fleet may have thousands."""
 _WORST_FIRST: Final = (Said.WORSE, Said.REFUSED, Said.TRYING, Said.NEXT, Said.SOUND)
 _NOT_ASKED: Final = Asked(at=NEVER, permission=Permission(answer=Answer.OFF, why=""))
@@ -120,7 +120,7 @@ def state_of(view: View) -> dict[str, Any]:
         "half_installed": [
             without_names(row) for row in known_half_installed(view.outlook, view.outdated)
         ],
-        "transactions": [_transaction(item) for item in view.transactions[-MOST_TRANSACTIONS:]],
+        "transactions": [_transaction(item) for item in view.transactions[-MAX_TRANSACTIONS:]],
         "story": [without_names(moment) for moment in trial.story],
         "cluster": {
             "cordon_wished": view.desires_cordon,
@@ -300,7 +300,7 @@ def fleet_of(asked: Asked | None, *, is_member: bool = False) -> dict[str, Any] 
                 "changes": list(entry.candidate.parts),
                 "like": entry.candidate.like,
             }
-            for entry in entries[:MOST_ENTRIES]
+            for entry in entries[:MAX_ENTRIES]
         ],
     }
 

@@ -7,7 +7,7 @@ from typing import Any, Final
 from trialboot.core.regex import regex
 from trialboot.core.words import Outcome, Phase
 from trialboot.report.advice import NOTHING, advice, headline
-from trialboot.report.screens import MOST_LINES, to_the_minute, whose_cordon
+from trialboot.report.screens import MAX_LINES, to_the_minute, whose_cordon
 
 _ARMED: Final = regex(r"^armed: The next boot (.*?)\.? \([0-9a-f]{12}\)$", re.DOTALL)
 _CAUSE: Final = "the kernel refused "
@@ -20,7 +20,7 @@ def why_lines(state: Mapping[str, Any]) -> list[str]:
     if not state["story"]:
         none = "No trial has run on this host yet."
         return [none] if what == NOTHING else [none, f"to do: {what}"]
-    room = MOST_LINES - 2  # the first and the last line are always there
+    room = MAX_LINES - 2  # the first and the last line are always there
     moments = [
         # Drop «The next boot», which is past now, and the fingerprint, which the next moment has.
         to_the_minute(moment["at"]) + "  " + _ARMED.sub(r"armed: \1", moment["text"])

@@ -13,7 +13,7 @@ from trialboot.core.trial.values import Moment
 from trialboot.core.words import read_as
 from trialboot.report.markup import Element, element
 
-MOST_DOTS: Final = 14
+MAX_DOTS: Final = 14
 """More dots than this would touch each other on a phone."""
 _ROW: Final = 54
 _LABEL, _BAR, _THICK, _NUMBER = 15, 24, 20, 38
@@ -44,8 +44,8 @@ class _Row(NamedTuple):
 def timeline(past_trial: PastTrial) -> Element:
     """Return the picture as inline SVG. Its numbers are those of the moments, from 1."""
     dots: Sequence[Dot] = list(enumerate(past_trial.story, 1))
-    if len(dots) > MOST_DOTS:  # show only the first and the last ones
-        dots = [*dots[: MOST_DOTS // 2], *dots[-(MOST_DOTS // 2) :]]
+    if len(dots) > MAX_DOTS:  # show only the first and the last ones
+        dots = [*dots[: MAX_DOTS // 2], *dots[-(MAX_DOTS // 2) :]]
     rows = _rows(past_trial, dots)
     step = 100 / sum(row.columns for row in rows)
     drawn, left = [], 0

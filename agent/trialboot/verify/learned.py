@@ -58,7 +58,7 @@ def repair_learned(host: Host) -> None:
                 complain(text)
     found = contracts(host)
     if isinstance(found, Unknown):
-        record_repair.tell(host, store.CONTRACTS, LOST.format(why=found.why))
+        record_repair.report_loss(host, store.CONTRACTS, LOST.format(why=found.why))
     else:
         record_repair.forget(host, store.CONTRACTS)
 

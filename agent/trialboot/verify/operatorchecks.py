@@ -13,8 +13,8 @@ from trialboot.verify.sub_workers import run_sub_worker
 from trialboot.writers import store
 
 RECORD: Final = f"{store.RUN}/operator-checks.json"
-MOST_CHECKS: Final = 64
-MOST_SECONDS: Final = 240.0
+MAX_CHECKS: Final = 64
+MAX_SECONDS: Final = 240.0
 """The time limit for all checks together. Their service has a minute more (TimeoutStartSec=)."""
 _MAX_OUTPUT_BYTES: Final = 4096  # per check
 
@@ -27,7 +27,7 @@ def gather(host: Host) -> tuple[OperatorCheck, ...] | Unknown | None:
     except HostError as error:
         return Unknown(str(error))
     kind = tuple[OperatorCheck, ...]
-    return run_sub_worker(host, "operator-checks", work, RECORD, kind, limit=MOST_SECONDS + 90)
+    return run_sub_worker(host, "operator-checks", work, RECORD, kind, limit=MAX_SECONDS + 90)
 
 
 def work(host: Host) -> None:
@@ -39,16 +39,16 @@ def run_checks(
     host: Host, config: Config, programs: tuple[CheckProgram, ...]
 ) -> tuple[OperatorCheck, ...]:
     """Run the checks in order, each until it exits or reaches its time limit."""
-    until = host.monotonic() + MOST_SECONDS
+    until = host.monotonic() + MAX_SECONDS
     environment = {"TRIALBOOT_BOOT": host.boot_id()}
     results = []
     for number, program in enumerate(programs):
         left = until - host.monotonic()
         refusal = program.refusal
-        if not refusal and number >= MOST_CHECKS:
-            refusal = f"there are more than {MOST_CHECKS}"
+        if not refusal and number >= MAX_CHECKS:
+            refusal = f"there are more than {MAX_CHECKS}"
         elif not refusal and left <= 0:
-            refusal = f"all together they took more than {MOST_SECONDS:.0f} s"
+            refusal = f"all together they took more than {MAX_SECONDS:.0f} s"
         if refusal:
             results.append(not_run(program.name, program.level, refusal))
         else:

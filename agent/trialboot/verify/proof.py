@@ -30,7 +30,7 @@ from trialboot.verify.sub_workers import run_sub_worker
 from trialboot.writers import store
 
 RECORD: Final = f"{store.RUN}/proof.json"
-MOST_PODS: Final = 3
+MAX_PODS: Final = 3
 _MAX_PINGS: Final = 32
 """The maximum number of pods that are pinged, and likewise of other nodes."""
 _MAX_PING_SECONDS: Final = 2.0
@@ -123,7 +123,7 @@ def _reach_targets(host: Host, config: Config, all_pods: Sequence[Pod]) -> Proof
     Raises `HostError` if nothing could be sent from any pod, as that says nothing about the
     targets.
     """
-    pods = tuple(all_pods[:MOST_PODS])
+    pods = tuple(all_pods[:MAX_PODS])
     if not pods:
         return Proof(pods=())
     targets = tuple(map(parse_target, config.prove.targets))

@@ -42,7 +42,7 @@ from trialboot.verify.sample import observe
 from trialboot.verify.slowchecks import SlowChecks
 from trialboot.writers import store
 
-MOST_HEADROOM: Final = 3
+MAX_HEADROOM: Final = 3
 """The number of programs whose headroom is part of a verdict."""
 Progress = Callable[[str], None]
 Look = Callable[[Host], Observation]
@@ -246,7 +246,7 @@ def with_headroom(judgement: Judgement, objects: BpfObjects | Unknown) -> Judgem
     """Return the judgement with notes on how near programs are to the verifier's limit."""
     if isinstance(objects, Unknown):
         return judgement
-    verdict, largest = judgement.verdict, objects.largest[:MOST_HEADROOM]
+    verdict, largest = judgement.verdict, objects.largest[:MAX_HEADROOM]
     near = (headroom_note(size.program, size.verified_instructions) for size in largest)
     notes = (*verdict.notes, *filter(None, near))
     return replace(judgement, verdict=replace(verdict, notes=notes, headroom=largest))

@@ -63,7 +63,7 @@ def work(host: Host) -> None:
     if waits:
         asked = _remember(host, armed, _ask(host, decision.trial, armed))
         store.save(host, store.PERMISSION, asked)
-        service.spare(lambda: store.save(host, store.ASKED, asked, mode=0o644))
+        service.save_if_possible(lambda: store.save(host, store.ASKED, asked, mode=0o644))
         if not asked.permission.is_given:
             return
     _cordon(host, before_trial(decision.trial, armed, host.moment()))

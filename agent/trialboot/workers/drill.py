@@ -37,15 +37,15 @@ def work(host: Host) -> None:
     order = store.load(host, ORDER, Order)
     why = why_not_fail(_read(host, trial, order)) or why_not_whole(host, trial)
     if why or not isinstance(trial, Trial) or not trial.drill or not isinstance(order, Order):
-        service.tell(f"the drill makes nothing fail: {why}")
+        service.announce(f"the drill makes nothing fail: {why}")
         return
     failure = trial.drill.failure
     if missing := _what_is_missing(host, failure):
-        service.tell(f"the drill makes nothing fail: {missing}")
+        service.announce(f"the drill makes nothing fail: {missing}")
         return
     failed = replace(order, failed_at=host.moment(), failed=host.boot_id())
     store.save(host, ORDER, failed)
-    service.tell(
+    service.announce(
         f"this is a drill: a {failure.words} on purpose; the machine has to come back by itself"
     )
     _FAIL[failure](host)

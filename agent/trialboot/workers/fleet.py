@@ -155,7 +155,7 @@ def _subject(member: ThisNode) -> Candidate | None:
 
 
 def _store_answer(host: Host, asked: Asked) -> None:
-    service.spare(lambda: store.save(host, store.ASKED, asked, mode=0o644))
+    service.save_if_possible(lambda: store.save(host, store.ASKED, asked, mode=0o644))
 
 
 def _remember(

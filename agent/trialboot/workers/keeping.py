@@ -111,7 +111,7 @@ def _sources(host: Host, entry: MenuEntry | None, files: list[str], release: str
     )
 
 
-def keep_anew(host: Host, loader: Loader, boot_set: BootSet, cache: Cache, why: str) -> None:
+def keep_again(host: Host, loader: Loader, boot_set: BootSet, cache: Cache, why: str) -> None:
     """Keep a damaged boot set again: each part from the vault if intact, or from the host.
 
     Raises `VaultError` if a part is in neither place; the vault then stays as it is.

@@ -10,13 +10,13 @@ from trialboot.report.responder import serve
 
 PAGE = "/run/trialboot/metrics.prom"
 FIRST_SOCKET = 3
-MOST_PAGE = 1 << 20
+MAX_PAGE = 1 << 20
 
 
 def read_page() -> bytes:
     """Return the page, at most 1 MiB of it. Raises `OSError`."""
     with open(PAGE, "rb") as file:  # noqa: PTH123  pathlib would double this process's memory
-        return file.read(MOST_PAGE)
+        return file.read(MAX_PAGE)
 
 
 if __name__ == "__main__":

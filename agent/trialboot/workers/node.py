@@ -61,7 +61,9 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
         is_look = isinstance(before, store.Delivered) and before.desired == desired
         _follow_absence(host, desired, result, now=api.moment(), is_look=is_look)
     if result.whose or not result.cordoned:
-        service.spare(lambda: store.remove(host, store.PODS))  # the next cordon starts afresh
+        service.save_if_possible(
+            lambda: store.remove(host, store.PODS)
+        )  # the next cordon starts afresh
     notices = (*sent, *sorted(result.notices))[-store.NOTICES_REMEMBERED :]
     why = "; ".join(str(error) for error in result.trouble)
     if not all(isinstance(error, RefusedError) for error in result.trouble):
@@ -111,9 +113,9 @@ def _follow_absence(
         late=is_look and uptime > AFTER_BOOT,
     )
     if absence is None:
-        service.spare(lambda: store.remove(host, store.ABSENCE))
+        service.save_if_possible(lambda: store.remove(host, store.ABSENCE))
     elif absence != before:
-        service.spare(lambda: store.save(host, store.ABSENCE, absence))
+        service.save_if_possible(lambda: store.save(host, store.ABSENCE, absence))
 
 
 def _is_drained(host: Host, api: Api, name: str) -> bool:
@@ -129,9 +131,11 @@ def _is_drained(host: Host, api: Api, name: str) -> bool:
         raise
     except ClusterError as error:
         complain(f"whether somebody drains this node is not known: {error}")
-        service.spare(lambda: store.remove(host, store.PODS))  # it may be too old to ask about
+        service.save_if_possible(
+            lambda: store.remove(host, store.PODS)
+        )  # it may be too old to ask about
         return False
-    service.spare(lambda: store.save(host, store.PODS, seen))
+    service.save_if_possible(lambda: store.save(host, store.PODS, seen))
     return seen.drained
 
 
@@ -153,13 +157,13 @@ def _track_api(host: Host, api: Api) -> Iterator[None]:
         return
     address = api.server
     server = ApiServer(address=address, answered=False, is_own=_is_own(host, address))
-    service.spare(lambda: store.save(host, store.API_SERVER, server))
+    service.save_if_possible(lambda: store.save(host, store.API_SERVER, server))
     try:
         yield
     finally:
         if api.answered:
             answered = replace(server, answered=True)
-            service.spare(lambda: store.save(host, store.API_SERVER, answered))
+            service.save_if_possible(lambda: store.save(host, store.API_SERVER, answered))
 
 
 def _is_own(host: Host, address: str) -> bool:

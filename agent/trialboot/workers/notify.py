@@ -26,7 +26,7 @@ from trialboot.writers import notices, store
 
 SECONDS: Final = 30.0
 """The time limit of one program for one event."""
-MOST_SECONDS: Final = 240.0
+MAX_SECONDS: Final = 240.0
 """The time limit of all programs together; the service has a minute more (TimeoutStartSec=)."""
 GIVEN_UP: Final = 86400.0
 """Seconds, within one boot, after which an event is dropped for a program that still fails."""
@@ -42,7 +42,7 @@ def work(host: Host) -> None:
     name = host.read_text("/proc/sys/kernel/hostname").strip()
     programs = {program.name: program for program in read_notifiers(host)}
     _add_test(host, tuple(programs))
-    until = host.monotonic() + MOST_SECONDS
+    until = host.monotonic() + MAX_SECONDS
     failed: dict[str, str] = {}
     while host.monotonic() < until and (queued := notices.first(host, failed)):
         delivery = queued.delivery

@@ -58,7 +58,7 @@ from trialboot.nextboot.bootmarks import end_marks, renew_marks
 from trialboot.nextboot.waiting import asks_others
 from trialboot.readers.atwork import read_work
 from trialboot.workers import service
-from trialboot.workers.keeping import keep, keep_anew, missing_file
+from trialboot.workers.keeping import keep, keep_again, missing_file
 from trialboot.writers import aptprotection, contentcache, store
 from trialboot.writers.vault import (
     bootsets,
@@ -194,7 +194,7 @@ def _set_meanwhile(host: Host, menu: Menu, trial: Trial) -> str:
 
 def _forget_waiting(host: Host) -> None:
     """Delete the waiting one-shot. A failure is harmless: a reboot only tries what is armed."""
-    service.spare(lambda: store.remove(host, store.WAITING))
+    service.save_if_possible(lambda: store.remove(host, store.WAITING))
 
 
 def _let_wait(host: Host, loader: Loader, candidate: Choice) -> None:
@@ -252,7 +252,7 @@ def _unpin(host: Host, loader: Loader) -> None:
         loader.remove()
     except (TrialbootError, OSError) as error:
         raise NotGivenBackError(str(error)) from error
-    service.spare(lambda: end_marks(host))
+    service.save_if_possible(lambda: end_marks(host))
     try:
         aptprotection.unprotect(host)
     except HostError as error:
@@ -266,7 +266,7 @@ def _repair(host: Host, loader: Loader, boot_set: BootSet, cache: Cache) -> None
         bootsets.verify(host, boot_set.fingerprint)
     except VaultError as error:
         complain(f"{error}: the boot set {shown(boot_set.fingerprint)} is kept again")
-        keep_anew(host, loader, boot_set, cache, str(error))
+        keep_again(host, loader, boot_set, cache, str(error))
         bootsets.verify(host, boot_set.fingerprint)
     with ExitStack() as stack:
         # All five steps run even if one fails: without its modules it still has its initrd.

@@ -34,15 +34,15 @@ def _store_trouble(host: Host, worker: str, error: Exception, why: str) -> None:
     trouble = store.Trouble(kind=type(error).__name__, why=why)
     if isinstance(error, VaultRoomError):
         trouble = replace(trouble, place=error.place, lacks=error.lacks)
-    spare(lambda: store.save(host, store.trouble_of(worker), trouble, mode=0o644))
+    save_if_possible(lambda: store.save(host, store.trouble_of(worker), trouble, mode=0o644))
 
 
-def tell(text: str) -> None:
+def announce(text: str) -> None:
     """Print a line while the machine goes down, for both the journal and the console."""
     say(f"trialboot: {text}")
 
 
-def spare(save: Callable[[], object]) -> None:
+def save_if_possible(save: Callable[[], object]) -> None:
     """Call `save` for a file that is not essential; on a full disk only print the error."""
     try:
         save()

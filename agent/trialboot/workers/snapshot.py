@@ -27,12 +27,12 @@ def work(host: Host) -> None:
         outlook = read_outlook(host, trial, taken, cache, links)
     finally:
         # On a slow disk the unit's time may not be enough; the next run continues from here.
-        service.spare(lambda: contentcache.save(host, cache))
+        service.save_if_possible(lambda: contentcache.save(host, cache))
     outlook = replace(
         outlook, packages=_changed_packages(host, taken.packages), condition=taken.condition
     )
     store.save(host, store.OUTLOOK, outlook, mode=0o644)
-    service.spare(lambda: store.save(host, SNAPSHOT, taken, is_large=True))
+    service.save_if_possible(lambda: store.save(host, SNAPSHOT, taken, is_large=True))
 
 
 def exit_on_sigterm() -> None:

@@ -44,12 +44,12 @@ def work(
     try:
         token = entry if isinstance(entry, Unknown) else _stage(host, entry, stage)
         if isinstance(token, Unknown):
-            service.tell(f"an ordinary reboot: {token.why}")
+            service.announce(f"an ordinary reboot: {token.why}")
             return
         _delete_one_shot(host, token, unstage)
     except OSError as error:
         raise HostError(f"an ordinary reboot: kexec cannot load the candidate: {error}") from error
-    service.tell("the candidate is staged: this reboot starts it by kexec")
+    service.announce("the candidate is staged: this reboot starts it by kexec")
 
 
 def _shutdown(host: Host) -> Shutdown:

@@ -33,18 +33,18 @@ def work(host: Host) -> None:
     """Announce the reboot, wait, and reboot; or print why there is no reboot."""
     why = _why_stay(host)
     if why:
-        service.tell(f"this boot is stuck, and trialboot does nothing: {why}")
+        service.announce(f"this boot is stuck, and trialboot does nothing: {why}")
         return
-    service.tell(
+    service.announce(
         f"this boot is a trial, and it is stuck: in {GRACE:.0f} s the machine reboots "
         f"into the known-good. To stay here: systemctl stop {UNIT}"
     )
     host.sleep(GRACE)
     why = _why_stay(host)  # an operator may have solved the problem meanwhile
     if why:
-        service.tell(f"no reboot: {why}")
+        service.announce(f"no reboot: {why}")
         return
-    service.tell("rebooting into the known-good")
+    service.announce("rebooting into the known-good")
     power.reboot_without_logind(host)
 
 

@@ -38,7 +38,9 @@ from trialboot.writers import contentcache, store
 def work(host: Host) -> None:
     """Set the boot loader, print on the console what boots and why, and store what boots."""
     answer = store.load(host, store.PERMISSION, Asked)
-    service.spare(lambda: store.remove(host, store.PERMISSION))  # valid for this reboot only
+    service.save_if_possible(
+        lambda: store.remove(host, store.PERMISSION)
+    )  # valid for this reboot only
     decision = store.read_decision(host)
     if not isinstance(decision, Decision) or not decision.trial.pinned:
         return
@@ -51,7 +53,7 @@ def work(host: Host) -> None:
     if not any(isinstance(action, Unpin) for action in decision.todo):
         menu = keep_default(host, loader, menu, decision.trial)
     menu = _let_try(host, loader, menu, decision, answer if isinstance(answer, Asked) else None)
-    service.spare(lambda: _foretell(host, menu, decision.trial))
+    service.save_if_possible(lambda: _foretell(host, menu, decision.trial))
 
 
 def keep_default(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
@@ -68,9 +70,9 @@ def keep_default(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
     try:
         loader.make_default(KNOWN_GOOD)
         menu = loader.state()
-        service.tell("the boot loader had another default: it is the known-good again")
+        service.announce("the boot loader had another default: it is the known-good again")
     except (LoaderError, OSError) as error:
-        service.tell(f"the boot loader's default may not be the known-good: {error}")
+        service.announce(f"the boot loader's default may not be the known-good: {error}")
     return menu
 
 
@@ -100,7 +102,7 @@ def _let_try(
     )
     _perform(host, loader, turn.move, candidate)
     if turn.words:
-        service.tell(turn.words)
+        service.announce(turn.words)
     return menu if turn.move is Move.STAY else loader.state()
 
 
@@ -185,7 +187,7 @@ def _take_back(host: Host, loader: Loader, candidate: Choice) -> None:
     """Store that the candidate waits, then delete its one-shot."""
     waiting = Waiting(entry=candidate.entry, fingerprint=candidate.boot_set.fingerprint)
     # If this cannot be stored it still waits, because it never had permission (`still_waits`).
-    service.spare(lambda: store.save(host, store.WAITING, waiting))
+    service.save_if_possible(lambda: store.save(host, store.WAITING, waiting))
     loader.forget_once()
 
 

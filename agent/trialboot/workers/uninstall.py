@@ -21,7 +21,7 @@ def work(host: Host) -> None:
     """Delete our one-shot, our menu entry, our default and our apt configuration."""
     try:
         _give_back(host)
-        service.spare(lambda: _repin_on_reinstall(host))
+        service.save_if_possible(lambda: _repin_on_reinstall(host))
     except LoaderError:
         if _has_written(host):
             raise

@@ -43,10 +43,10 @@ def work(host: Host) -> None:
     objects = read_objects(host)
     with_headroom = verification.with_headroom(judgement, objects)
     store.save(host, store.JUDGEMENT, with_headroom, mode=0o644)
-    service.spare(lambda: _learn(host, judgement, observation))
-    service.spare(lambda: learned.remember_proof(host, judgement))
-    service.spare(lambda: store.save(host, NETWORK, observation))
-    service.spare(lambda: store.save(host, EBPF, objects))
+    service.save_if_possible(lambda: _learn(host, judgement, observation))
+    service.save_if_possible(lambda: learned.remember_proof(host, judgement))
+    service.save_if_possible(lambda: store.save(host, NETWORK, observation))
+    service.save_if_possible(lambda: store.save(host, EBPF, objects))
 
 
 def _report(host: Host, text: str) -> None:

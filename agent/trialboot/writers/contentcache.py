@@ -9,7 +9,7 @@ from trialboot.host.door import Host
 from trialboot.host.files import errors_as, write_durably
 from trialboot.host.hashes import Cache
 
-MOST: Final = 40_000
+MAX_HASHES: Final = 40_000
 """The maximum number of files: twice that of two kernels' modules and two firmware trees."""
 _CACHE: Final = "/var/lib/trialboot/content-cache.json"
 
@@ -25,9 +25,9 @@ def load(host: Host) -> Cache:
 
 
 def save(host: Host, cache: Cache) -> None:
-    """Store the newest `MOST` hashes. Raises `StoreError`."""
+    """Store the newest `MAX_HASHES` hashes. Raises `StoreError`."""
     target = host.path(_CACHE)
-    newest = dict(islice(cache.items(), max(0, len(cache) - MOST), None))
+    newest = dict(islice(cache.items(), max(0, len(cache) - MAX_HASHES), None))
     content = json.dumps(newest).encode()
     with errors_as(StoreError, _CACHE):
         target.parent.mkdir(parents=True, exist_ok=True)

@@ -19,7 +19,7 @@ from trialboot.host.files import errors_as, remove_durably, write_durably
 FOLDER: Final = "/var/lib/trialboot/notices"
 BESIDE: Final = "/run/trialboot/notices"
 """Used while the disk cannot be written; lost on reboot."""
-MOST: Final = 256
+MAX_NOTICES: Final = 256
 """The maximum number of files; beyond that the oldest are deleted."""
 
 
@@ -40,7 +40,7 @@ def add(host: Host, deliveries: Iterable[Delivery]) -> None:
     for delivery in deliveries:
         number += 1
         _write(host, f"{number:012}.json", records.as_record(delivery))
-    for path in _paths(host)[:-MOST]:
+    for path in _paths(host)[:-MAX_NOTICES]:
         path.unlink(missing_ok=True)
 
 

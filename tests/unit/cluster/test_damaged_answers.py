@@ -14,7 +14,7 @@ from trialboot.cluster.api import Api
 from trialboot.core.errors import ClusterAwayError, ClusterError
 from trialboot.host.door import Host
 
-MOST_SECONDS = 10
+MAX_SECONDS = 10
 
 
 @pytest.fixture
@@ -59,6 +59,6 @@ def test_a_damaged_answer_is_one_clear_error(
 ) -> None:
     stranger.instead = answer
     began = time.monotonic()
-    with Api(host, timeout=MOST_SECONDS) as api, pytest.raises(error, match=told):
+    with Api(host, timeout=MAX_SECONDS) as api, pytest.raises(error, match=told):
         api.get("/api/v1/nodes/node-a")
-    assert time.monotonic() - began < MOST_SECONDS
+    assert time.monotonic() - began < MAX_SECONDS

@@ -13,7 +13,7 @@ from trialboot.core.errors import StoreError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import State
-from trialboot.daemon.packageruns import JOURNAL, MOST_BYTES, PackageRuns
+from trialboot.daemon.packageruns import JOURNAL, MAX_BYTES, PackageRuns
 from trialboot.host.record_repair import losses
 from trialboot.readers.spool import FOLDER
 from trialboot.writers import store
@@ -197,12 +197,12 @@ def test_the_first_list_is_accepted_as_one_to_hold_the_next_against(
 def test_a_journal_that_is_too_large_is_not_read_but_set_aside(place: Place) -> None:
     store.save(place.host, JOURNAL, ())
     path = place.root / JOURNAL.lstrip("/")
-    path.write_bytes(path.read_bytes().ljust(MOST_BYTES))
+    path.write_bytes(path.read_bytes().ljust(MAX_BYTES))
     place.runs()
     assert losses(place.host) == ()
     path.write_bytes(path.read_bytes() + b" ")
     place.runs()
-    assert f"has {MOST_BYTES + 1} bytes" in losses(place.host)[0]
+    assert f"has {MAX_BYTES + 1} bytes" in losses(place.host)[0]
     assert not path.exists()
 
 

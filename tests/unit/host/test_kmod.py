@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 
 from tests.fakes.module_files import PACK, depmod, install, missing, module, program
 from trialboot.core.errors import HostError
-from trialboot.host.kmod import MOST, look_up, unpack_gzip, unpack_xz, unpack_zstd
+from trialboot.host.kmod import MAX_MODULE_BYTES, look_up, unpack_gzip, unpack_xz, unpack_zstd
 
 RELEASE = "9.9.9-toy"
 NO_ZSTD = pytest.mark.skipif(bool(missing(".ko.zst")), reason=missing(".ko.zst") or "it is there")
@@ -34,7 +34,7 @@ ENDINGS = [pytest.param(e, marks=NO_ZSTD if e == ".ko.zst" else ()) for e in UNP
 def is_answer(unpack: Callable[[bytes], memoryview], packed: bytes) -> bool:
     """Return whether a file is unpacked within limits or refused with a reason; raise all else."""
     try:
-        return len(unpack(packed)) <= MOST
+        return len(unpack(packed)) <= MAX_MODULE_BYTES
     except HostError as error:
         return str(error).startswith(("it cannot be unpacked: ", "it unpacks to more than "))
 
@@ -60,7 +60,7 @@ def test_what_was_cut_short_is_refused(ending: str) -> None:
 @pytest.mark.parametrize("ending", ENDINGS)
 def test_a_bomb_is_refused(ending: str) -> None:
     with pytest.raises(HostError, match="it unpacks to more than 64 MiB"):
-        UNPACK[ending](PACK[ending](bytes(MOST + 1)))
+        UNPACK[ending](PACK[ending](bytes(MAX_MODULE_BYTES + 1)))
 
 
 def test_a_zstd_frame_that_only_claims_much_is_refused() -> None:

@@ -157,8 +157,8 @@ def test_a_disk_that_takes_nothing_is_an_error_and_the_copy_is_still_read(host: 
 def test_a_repaired_record_is_told_for_a_day_and_a_lost_one_until_there_is_one_again(
     host: Host, tmp_path: Path
 ) -> None:
-    record_repair.tell(host, REACHED, "repaired", is_repaired=True)
-    record_repair.tell(host, store.CONTRACTS, "lost")
+    record_repair.report_loss(host, REACHED, "repaired", is_repaired=True)
+    record_repair.report_loss(host, store.CONTRACTS, "lost")
     assert record_repair.losses(host) == ("lost", "repaired")
     up(tmp_path, 100 + record_repair.SHOWN + 1)
     assert record_repair.losses(host) == ("lost",)
@@ -167,11 +167,11 @@ def test_a_repaired_record_is_told_for_a_day_and_a_lost_one_until_there_is_one_a
 
 
 def test_a_repaired_record_is_not_forgotten_at_once(host: Host) -> None:
-    record_repair.tell(host, REACHED, "repaired", is_repaired=True)
+    record_repair.report_loss(host, REACHED, "repaired", is_repaired=True)
     record_repair.forget(host, REACHED)
     assert record_repair.losses(host) == ("repaired",)
 
 
 def test_what_cannot_be_told_stops_nothing(tmp_path: Path) -> None:
-    record_repair.tell(folder_host(tmp_path), REACHED, "without an uptime")
+    record_repair.report_loss(folder_host(tmp_path), REACHED, "without an uptime")
     assert list(tmp_path.iterdir()) == []

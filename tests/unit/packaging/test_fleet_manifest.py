@@ -9,7 +9,7 @@ from typing import Any, Final
 import yaml
 
 from trialboot.cluster.board import NAME, NAMESPACE
-from trialboot.core.fleet.messages import MOST_BYTES, entry_key
+from trialboot.core.fleet.messages import MAX_BYTES, entry_key
 
 MANIFEST: Final = Path(__file__).parents[3] / "packaging/kubernetes/fleet.yaml"
 
@@ -53,5 +53,5 @@ def test_the_policy_knows_the_entry_that_the_agent_writes() -> None:
     own = next(each["expression"] for each in policy["variables"] if each["name"] == "own")
     assert own.startswith(f"'{entry_key('')}' + ")
     longest = next(rule for rule in policy["validations"] if "characters" in rule["message"])
-    assert str(MOST_BYTES) in longest["expression"]
-    assert str(MOST_BYTES) in longest["message"]
+    assert str(MAX_BYTES) in longest["expression"]
+    assert str(MAX_BYTES) in longest["message"]

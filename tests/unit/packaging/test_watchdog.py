@@ -61,7 +61,7 @@ def test_drop_ins_count_by_their_names(
 
 
 NOT_TAKEN_OVER = "systemd does not take it over (RuntimeWatchdogSec)"
-NOT_TOLD = "which driver has i6300ESB timer is not told"
+NO_REPORT = "which driver has i6300ESB timer is not told"
 DRIVER = f"{DEVICE}/device"
 TOLD = "MODULE='{}' OPTION='' LIMIT={}\n"
 WITH_MODULE = TOLD.format("no_such_driver", 600)
@@ -84,8 +84,13 @@ WITH_MODULE = TOLD.format("no_such_driver", 600)
             *(DRIVER, {f"{HOLDERS}/{name}/x": "" for name in ("no_such_driver", "softdog")}),
             *(WITH_MODULE, ""),
         ),
-        (DRIVER, {f"{HOLDERS}/{name}/x": "" for name in ("i6300esb", "iTCO_wdt")}, "", NOT_TOLD),
-        (DRIVER, {}, "", NOT_TOLD),
+        (
+            DRIVER,
+            {f"{HOLDERS}/{name}/x": "" for name in ("i6300esb", "iTCO_wdt")},
+            "",
+            NO_REPORT,
+        ),
+        (DRIVER, {}, "", NO_REPORT),
         # What follows could reset a healthy host.
         ("", {CONFIGURATION: f"{TAKEN_OVER}RuntimeWatchdogSec=0\n"}, "", NOT_TAKEN_OVER),
         ("", {CONFIGURATION: f"{TAKEN_OVER}WatchdogDevice=/dev/watchdog1\n"}, "", NOT_TAKEN_OVER),

@@ -14,7 +14,7 @@ from trialboot.core.facts import ProgramSize, Unknown
 from trialboot.core.verify.facts import BpfObjects
 from trialboot.host import bpf
 from trialboot.host.door import Host
-from trialboot.readers.ebpf_objects import MOST_PINS, pin_class, read_objects
+from trialboot.readers.ebpf_objects import MAX_PINS, pin_class, read_objects
 
 Read = Callable[[FakeKernel], BpfObjects]
 
@@ -123,13 +123,13 @@ def test_pins_have_names_of_any_bytes(read: Read, tmp_path: Path) -> None:
 def test_a_bpffs_beyond_all_measure_is_read_in_part(read: Read, tmp_path: Path) -> None:
     pinned(tmp_path, "first")
     folder = os.open(tmp_path / "sys/fs/bpf", os.O_RDONLY)
-    for n in range(MOST_PINS):
+    for n in range(MAX_PINS):
         os.mknod(f"pin_{n}_x", dir_fd=folder)
     os.close(folder)
 
     pins = read(FakeKernel()).pins
 
-    assert pins[0] == f"... and what is beyond {MOST_PINS} entries"
+    assert pins[0] == f"... and what is beyond {MAX_PINS} entries"
     assert pins[-1] == "/sys/fs/bpf/pin_*_x"
 
 

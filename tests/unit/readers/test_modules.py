@@ -25,7 +25,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.facts import Driver, Module, ModuleFile, ModuleTree
 from trialboot.host.door import Host
 from trialboot.host.hashes import is_module
-from trialboot.host.kmod import MOST
+from trialboot.host.kmod import MAX_MODULE_BYTES
 from trialboot.readers import modules
 
 LOADED = """\
@@ -235,7 +235,7 @@ def test_files_that_are_pipes_or_huge_are_named_and_not_read(tmp_path: Path) -> 
     for name in ("gone", "pipe"):
         (tree / f"kernel/{name}.ko").unlink()
     os.mkfifo(tree / "kernel/pipe.ko")
-    os.truncate(tree / "kernel/huge.ko", MOST + 1)
+    os.truncate(tree / "kernel/huge.ko", MAX_MODULE_BYTES + 1)
     found = tree_of(tmp_path, "gone", "huge", "pipe")
     assert found.names == ("huge", "pipe"), "a package was half removed, and depmod did not run"
     assert found.unread == (
@@ -272,7 +272,7 @@ TREE = f"/lib/modules/{OLD}"
             f"{TREE}/modules.dep is damaged: it is not text",
         ),
         (
-            lambda tree: os.truncate(tree / "modules.dep", MOST + 1),
+            lambda tree: os.truncate(tree / "modules.dep", MAX_MODULE_BYTES + 1),
             f"{TREE}/modules.dep: File too large",
         ),
         (

@@ -94,10 +94,10 @@ def test_a_file_that_is_too_large_is_named(tmp_path: Path) -> None:
 
 
 def test_the_number_and_the_sum_of_sizes_have_an_end(tmp_path: Path) -> None:
-    for number in range(objects.MOST_FILES + 3):
+    for number in range(objects.MAX_FILES + 3):
         write(tmp_path, f"{STATE}/{number:03}.o")
     found, left_out = read_objects(Host(root=tmp_path))
-    assert len(found) == objects.MOST_FILES
+    assert len(found) == objects.MAX_FILES
     assert left_out == ("3 more: 512 files and 128 MiB are read",)
 
 

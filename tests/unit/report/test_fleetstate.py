@@ -5,7 +5,7 @@ from dataclasses import replace
 from tests.unit.core.fleet.samples import NEW, at, says
 from trialboot.core.fleet.board import Asked, Permission
 from trialboot.core.words import Answer, Said
-from trialboot.report.state import MOST_ENTRIES, fleet_of
+from trialboot.report.state import MAX_ENTRIES, fleet_of
 
 FAILED = replace(says("worker-9", Said.WORSE, 3), why="no network")
 ASKED = Asked(
@@ -38,7 +38,7 @@ def test_a_large_fleet_is_counted_and_not_listed() -> None:
     proofs = tuple(says(f"worker-{number}", Said.SOUND) for number in range(1000, 6000))
     state = fleet_of(replace(ASKED, entries=(*proofs, FAILED)))
     assert state is not None
-    assert (len(state["entries"]), state["counts"]["sound"]) == (MOST_ENTRIES, 5000)
+    assert (len(state["entries"]), state["counts"]["sound"]) == (MAX_ENTRIES, 5000)
     assert state["entries"][0]["node"] == "worker-9"
 
 

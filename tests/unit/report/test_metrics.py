@@ -20,7 +20,7 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Condemned, Refused, Trial
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Area, Level, Outcome, Phase
-from trialboot.report.metrics import MOST_CONDEMNED, render
+from trialboot.report.metrics import MAX_CONDEMNED, render
 from trialboot.writers.store import Delivered
 
 Samples = dict[tuple[str, tuple[str, ...]], float]
@@ -144,7 +144,7 @@ def test_it_can_be_counted_how_many_nodes_condemned_or_refused_a_release() -> No
 def test_a_node_that_condemned_a_lot_names_the_newest_releases_only() -> None:
     trial = Trial(condemned=condemned(*(f"6.{minor}" for minor in range(30))))
     found = of(samples(state(trial)), "trialboot_boot_set_info")
-    newest = range(30 - MOST_CONDEMNED, 30)
+    newest = range(30 - MAX_CONDEMNED, 30)
     assert set(found) == {f"6.{minor}/condemned" for minor in newest}
 
 

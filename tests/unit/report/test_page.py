@@ -16,7 +16,7 @@ from trialboot.core.trial.pasttrial import headline, last_trial, trial_at
 from trialboot.core.trial.values import Moment
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.report.page import trial_page
-from trialboot.report.timeline import MOST_DOTS
+from trialboot.report.timeline import MAX_DOTS
 
 VOID = {"meta"}
 EVIL = "</style><script>alert(1)</script><img src=x onerror='a'> \" & \x1b[31m \u202e \udc80"
@@ -156,7 +156,7 @@ def test_numbers_do_not_touch_each_other_however_long_the_story_is() -> None:
     good, bad, back = incident().history
     story = tuple(Moment(at=f"{n:03}", boot=GOOD_BOOT, text=f"moment {n}") for n in range(40))
     page = page_of((good, replace(bad, story=story), back))
-    assert [name for name, value in page.attributes if value == "number"] == ["class"] * MOST_DOTS
+    assert [name for name, value in page.attributes if value == "number"] == ["class"] * MAX_DOTS
     assert "moment 20" in page.text
 
 

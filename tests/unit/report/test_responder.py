@@ -11,8 +11,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from trialboot.report.responder import (
-    MOST_CLIENTS,
-    MOST_REQUEST,
+    MAX_CLIENTS,
+    MAX_REQUEST,
     PATIENCE,
     answer,
     serve,
@@ -135,7 +135,7 @@ def test_a_client_that_goes_away_stops_nobody(port: Port) -> None:
 
 def test_no_scrape_waits_for_slow_clients(port: Port) -> None:
     with ExitStack() as stack:
-        for _ in range(3 * MOST_CLIENTS):
+        for _ in range(3 * MAX_CLIENTS):
             slow = stack.enter_context(socket.create_connection(port, timeout=PATIENCE * 2))
             slow.sendall(b"GET /met")
         began = time.monotonic()
@@ -165,6 +165,6 @@ def test_a_page_larger_than_what_a_socket_holds_arrives_whole() -> None:
 def test_a_client_that_never_ends_its_head_is_cut(port: Port) -> None:
     said = b""
     with suppress(ConnectionError):  # what it sent too much of may reset the connection
-        said = ask(port, b"GET /metrics HTTP/1.1\r\n" + b"X: y\r\n" * MOST_REQUEST)
+        said = ask(port, b"GET /metrics HTTP/1.1\r\n" + b"X: y\r\n" * MAX_REQUEST)
     assert said.endswith(PAGE) or said == b""
     assert ask(port, b"GET /metrics HTTP/1.1\r\n\r\n").endswith(PAGE)

@@ -101,7 +101,7 @@ def test_what_must_not_be_run_is_not_run(host: Host, tmp_path: Path) -> None:
 
 
 def test_at_most_so_many_are_run(host: Host) -> None:
-    for number in range(operatorchecks.MOST_CHECKS + 2):
+    for number in range(operatorchecks.MAX_CHECKS + 2):
         put(host, "exit 0", f"{number:03}")
     results = run(host)
     assert [check.why for check in results[-3:]] == [

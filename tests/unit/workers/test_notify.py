@@ -131,7 +131,7 @@ def test_a_clock_that_is_years_ahead_after_the_start_gives_nothing_up(host):
 def test_all_together_have_a_limit_and_the_rest_stays(host):
     program(host, "10-a", 'echo "$2" >>$log')
     happens(host, "one", "two")
-    clock = iter([0.0, 0.0, notify.MOST_SECONDS])
+    clock = iter([0.0, 0.0, notify.MAX_SECONDS])
     notify.work(machine(host.root, clock=lambda: next(clock)))
     assert log(host) == ["node7: one"]
     assert notices.is_any_waiting(host)

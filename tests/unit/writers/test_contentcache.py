@@ -28,11 +28,11 @@ def test_what_is_known_already_is_not_written_again(host: Host) -> None:
 
 
 def test_files_that_are_gone_do_not_fill_the_disk(host: Host) -> None:
-    contentcache.save(host, {str(number): "abc" for number in range(contentcache.MOST + 5)})
+    contentcache.save(host, {str(number): "abc" for number in range(contentcache.MAX_HASHES + 5)})
     found = contentcache.load(host)
-    assert len(found) == contentcache.MOST
+    assert len(found) == contentcache.MAX_HASHES
     assert "4" not in found
-    assert str(contentcache.MOST + 4) in found
+    assert str(contentcache.MAX_HASHES + 4) in found
 
 
 @given(

@@ -44,7 +44,7 @@ def test_those_of_a_program_that_waits_are_passed_over(host):
 
 
 def test_the_oldest_go_where_nobody_takes_them(host):
-    notices.add(host, [delivery(str(number)) for number in range(notices.MOST + 3)])
+    notices.add(host, [delivery(str(number)) for number in range(notices.MAX_NOTICES + 3)])
     assert taken(host)[:2] == ["3", "4"]
 
 

@@ -286,9 +286,9 @@ def test_only_what_packages_no_longer_have_is_the_vaults_own(node: Node) -> None
 
 def test_copies_beyond_what_the_vault_may_take_are_refused(tmp_path: Path) -> None:
     host = make_node(tmp_path).host
-    room.check_share(host, room.MOST)
+    room.check_share(host, room.MAX_BYTES)
     with pytest.raises(VaultRoomError, match=r"may take 4096 MiB: it has 0 MiB, and 4097 MiB"):
-        room.check_share(host, room.MOST + 1)
+        room.check_share(host, room.MAX_BYTES + 1)
 
 
 def test_what_the_menu_boots_is_not_dropped(node: Node) -> None:

@@ -24,8 +24,8 @@ def armed_since(trial: Trial) -> Timestamp:
     if trial.candidate is None or not trial.story:
         return NEVER
     digits = shown(trial.candidate.boot_set.fingerprint)
-    told = (moment.at for moment in reversed(trial.story) if digits in moment.text)
-    return next(told, trial.story[0].at)
+    times = (moment.at for moment in reversed(trial.story) if digits in moment.text)
+    return next(times, trial.story[0].at)
 
 
 def still_waits(

@@ -26,7 +26,7 @@ _MACHINE_ID: Final = regex(r"[0-9a-f]{32}")
 _ZINCATI: Final = bytes.fromhex("de35106b6ec24688b63afddaa156679b")
 """Zincati's application id. With our own, a host that runs both would count as two holders."""
 _OK: Final = 200
-_MOST_WORDS: Final = 200
+_MAX_WORDS: Final = 200
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -122,4 +122,4 @@ def _parse_refusal(raw: bytes) -> str:
     if not isinstance(found, str):
         return ""
     words = "".join(letter if letter.isprintable() else " " for letter in found).strip()
-    return words if len(words) <= _MOST_WORDS else f"{words[: _MOST_WORDS - 1]}…"
+    return words if len(words) <= _MAX_WORDS else f"{words[: _MAX_WORDS - 1]}…"

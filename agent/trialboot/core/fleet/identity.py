@@ -17,7 +17,7 @@ from trialboot.core.regex import regex
 from trialboot.core.verify.contract import CniPromise, Contract
 from trialboot.core.words import SHOWN_DIGITS
 
-MOST_OF_A_KIND: Final = 12
+MAX_OF_A_KIND: Final = 12
 """The maximum number of parts of one kind. More are merged into one part with a digest."""
 ROOM: Final[Mapping[str, int]] = {"kernel": 300, "firmware": 1200, "module": 600, "argument": 600}
 """The bytes that each kind of part may use in an entry. Parts that need more are merged too."""
@@ -89,7 +89,7 @@ def cohort_of(
 
 def _few(kind: str, found: Iterable[str]) -> list[str]:
     parts = sorted({printable(part) for part in found})
-    if len(parts) <= MOST_OF_A_KIND and sum(map(json_size, parts)) <= ROOM[kind]:
+    if len(parts) <= MAX_OF_A_KIND and sum(map(json_size, parts)) <= ROOM[kind]:
         return parts
     return [f"{kind} x{len(parts)} {_digest(parts)}"]
 

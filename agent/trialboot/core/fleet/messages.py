@@ -17,9 +17,9 @@ from trialboot.core.regex import regex
 from trialboot.core.timestamp import NEVER, Timestamp, timestamp_of
 from trialboot.core.words import Said
 
-MOST_BYTES: Final = 4096
+MAX_BYTES: Final = 4096
 """The maximum size of an entry that the admission policy lets a node write."""
-MOST_PARTS_BYTES: Final = 2700
+MAX_PARTS_BYTES: Final = 2700
 """The bytes of an entry reserved for `parts`, as JSON. The rest suffices for the other keys."""
 
 _NODE: Final = "node."
@@ -34,11 +34,11 @@ _CAREFUL_SOAK: Final = 86400.0
 _FAILURES: Final = regex(r"[1-9][0-9]{0,5}")
 
 _LONGEST: Final = 16384
-"""The maximum length of an entry that is parsed, in characters. People may exceed `MOST_BYTES`."""
-_MOST_PARTS: Final = 64
+"""The maximum length of an entry that is parsed, in characters. People may exceed `MAX_BYTES`."""
+_MAX_PARTS: Final = 64
 _LONGEST_WHY: Final = 300
 _LONGEST_WORD: Final = 40
-_MOST_UNREAD: Final = 20
+_MAX_UNREAD: Final = 20
 
 
 def entry_key(node: str) -> str:
@@ -65,7 +65,7 @@ def parse_board(data: Mapping[str, str], version: str) -> Board:
             for key, entry in said.items()
         ),
         version=version,
-        unread=tuple(_tell_unread(found)),
+        unread=tuple(_describe_unread(found)),
         size=sum(len(value.encode("utf-8", "replace")) for value in data.values()),
     )
 
@@ -77,9 +77,9 @@ def _name_of(key: str) -> str:
     return printable(key) if key.startswith(_NOTE) else ""
 
 
-def _tell_unread(found: Mapping[str, object]) -> Iterator[str]:
+def _describe_unread(found: Mapping[str, object]) -> Iterator[str]:
     unread = ((key, value.why) for key, value in found.items() if isinstance(value, Unknown))
-    yield from (f"{printable(key)}: {why}" for key, why in islice(unread, _MOST_UNREAD))
+    yield from (f"{printable(key)}: {why}" for key, why in islice(unread, _MAX_UNREAD))
     if more := sum(1 for _ in unread):
         yield f"{more} more"
 
@@ -175,8 +175,8 @@ def _parse_parts(found: Mapping[str, Any], key: str) -> tuple[str, ...] | Unknow
     value = found.get(key, [])
     if not isinstance(value, list) or not all(isinstance(part, str) and part for part in value):
         return Unknown(f"`{key}` is not a list of strings")
-    if len(value) > _MOST_PARTS:
-        return Unknown(f"it has more than {_MOST_PARTS} parts")
+    if len(value) > _MAX_PARTS:
+        return Unknown(f"it has more than {_MAX_PARTS} parts")
     return tuple(sorted({printable(part) for part in value}))
 
 
@@ -189,7 +189,7 @@ def _parse_time(text: str) -> Timestamp:
 
 
 def entry_text(entry: Entry) -> str:
-    """Return the text of an entry for the board. Reason and parts are cut to fit `MOST_BYTES`."""
+    """Return the text of an entry for the board. Reason and parts are cut to fit `MAX_BYTES`."""
     return _as_json(_row(entry))
 
 
@@ -208,7 +208,7 @@ def _row(entry: Entry) -> dict[str, Any]:
 
 
 def _fitting(parts: Iterable[str]) -> Iterator[str]:
-    room = MOST_PARTS_BYTES
+    room = MAX_PARTS_BYTES
     for part in parts:
         room -= json_size(part)
         if room < 0:

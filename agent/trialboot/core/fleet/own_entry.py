@@ -14,7 +14,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.fleet.armed import armed, candidate_of
 from trialboot.core.fleet.board import ENOUGH, Board, Candidate, Claim, Entry, Gate
 from trialboot.core.fleet.decision import NEXT_LASTS, count_nodes, is_proven_enough, is_settled
-from trialboot.core.fleet.messages import MOST_BYTES, entry_text
+from trialboot.core.fleet.messages import MAX_BYTES, entry_text
 from trialboot.core.nextboot.objection import objection_of
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_since
 from trialboot.core.trial.outlook import Outlook
@@ -214,7 +214,7 @@ def joined(*said: Entry) -> Entry | None:
     first, *rest = sorted(newest, key=lambda each: _ORDER.index(each.said))
     for each in rest:
         longer = replace(first, earlier=(*first.earlier, each))
-        if len(entry_text(longer).encode()) <= MOST_BYTES:
+        if len(entry_text(longer).encode()) <= MAX_BYTES:
             first = longer
     return first
 

@@ -18,7 +18,7 @@ from trialboot.core.formats import pe
 from trialboot.core.loaders.uki import ImageSection
 
 SECTOR: Final = 512
-MOST_SECTORS: Final = 888
+MAX_SECTORS: Final = 888
 """GRUB's limit for an image with its error correction data (util/setup.c: up to 0x78000)."""
 
 _JUMP: Final = b"\xeb\x63"

@@ -9,7 +9,7 @@ from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.note import NOBODY, Leader
 from trialboot.core.timestamp import NEVER, Timestamp
 
-NOT_TOLD: Final = "not told"
+NO_REPORT: Final = "not told"
 """The manager of a change without notes."""
 
 

@@ -15,7 +15,7 @@ from trialboot.core.packages.change import PackageChange, combined, most_relevan
 from trialboot.core.packages.halfinstalled import half_installed
 from trialboot.core.packages.note import NOBODY, Note, leader_of, manager_of
 from trialboot.core.packages.transaction import (
-    NOT_TOLD,
+    NO_REPORT,
     ClockReading,
     Condition,
     HistoryRecord,
@@ -32,11 +32,11 @@ SILENT: Final = 600.0
 """Seconds without a note after which a run is over, if no package database is locked."""
 KEPT: Final = 200
 """The maximum number of transactions in the journal."""
-PLANNED_AT_MOST: Final = 500
+MAX_PLANNED: Final = 500
 """The maximum number of package names stored for a plan."""
 ROWS: Final = 2000
 """The maximum number of changes and planned names in the journal, to keep the daemon small."""
-TEXT_AT_MOST: Final = 1000
+MAX_TEXT: Final = 1000
 """The maximum length of a stored command, user name or reason, in characters."""
 
 
@@ -211,7 +211,7 @@ def _planned(before: tuple[str, ...], note: Note) -> tuple[str, ...]:
     """Add the names of a plan. Packages that are only configured belong to an earlier run."""
     steps = (line.split(maxsplit=8) for line in note.packages)
     names = [step[0] for step in steps if step and step[-1] != "**CONFIGURE**"]
-    return tuple(dict.fromkeys((*before, *names)))[:PLANNED_AT_MOST]
+    return tuple(dict.fromkeys((*before, *names)))[:MAX_PLANNED]
 
 
 # --- transactions without an end note -----------------------------------------------------------
@@ -259,7 +259,7 @@ def reconcile(
     """Add the changes of the package database since it was read last, and its condition.
 
     They belong to the newest transaction if it has new notes. If not, they get a transaction of
-    their own, with the manager `NOT_TOLD`. The same changes are added only once, so the journal
+    their own, with the manager `NO_REPORT`. The same changes are added only once, so the journal
     may be stored before the package list that the next difference is computed from.
     """
     journal = _checked(journal, now.boot, now.uptime, alive, locked=locked)
@@ -301,7 +301,7 @@ def _has_changes(journal: Journal, changes: tuple[PackageChange, ...]) -> bool:
 def _without_notes(journal: Journal, now: ClockReading) -> Transaction:
     return Transaction(
         key=_new_key(journal, now.boot, now.uptime, 0),
-        manager=NOT_TOLD,
+        manager=NO_REPORT,
         boot=now.boot,
         opened_at=now.uptime,
         closed_at=now.uptime,
@@ -355,9 +355,9 @@ def _bounded(journal: Iterable[Transaction]) -> Journal:
     for each in reversed(tuple(journal)[-KEPT:]):
         short = replace(
             each,
-            command=each.command[:TEXT_AT_MOST],
-            user=each.user[:TEXT_AT_MOST],
-            why=each.why[:TEXT_AT_MOST],
+            command=each.command[:MAX_TEXT],
+            user=each.user[:MAX_TEXT],
+            why=each.why[:MAX_TEXT],
         )
         if not kept:
             short = _with_fewer_changes(short, ROWS - len(short.planned))

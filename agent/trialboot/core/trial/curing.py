@@ -9,7 +9,7 @@ from trialboot.core.bootset import Fingerprint
 from trialboot.core.trial.events import Cured
 from trialboot.core.trial.values import (
     AT_REST,
-    MOST_CURES,
+    MAX_CURES,
     Condemned,
     Cure,
     Decision,
@@ -34,7 +34,7 @@ def cured(trial: Trial, event: Cured, policy: Policy) -> Decision:
         trial,
         condemned=tuple(c for c in trial.condemned if c is not failed),
         forgiven=(failed,),
-        cures=(*_others(trial, failed.fingerprint), cure)[-MOST_CURES:],
+        cures=(*_others(trial, failed.fingerprint), cure)[-MAX_CURES:],
     )
     words = (
         f"{failed.release} may be tried again: its kernel refused programs of the CNI, and "
@@ -45,7 +45,7 @@ def cured(trial: Trial, event: Cured, policy: Policy) -> Decision:
 
 def _helps(failed: Condemned, programs: str) -> bool:
     """Return whether a boot set may succeed with these programs, and was not tried with them."""
-    return programs not in failed.programs and 0 < len(failed.programs) < MOST_CURES
+    return programs not in failed.programs and 0 < len(failed.programs) < MAX_CURES
 
 
 def with_failure(trial: Trial, failed: Condemned) -> Trial:

@@ -19,12 +19,12 @@ from trialboot.core.trial.values import NO_BOOT, Condemned, Moment, Trial
 from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_idle
 from trialboot.core.words import Outcome, Phase
 
-MOST_BOOTS: Final = 50
-MOST_VERDICTS: Final = 8
-MOST_MOMENTS: Final = 48
-MOST_REASONS: Final = 60
+MAX_BOOTS: Final = 50
+MAX_VERDICTS: Final = 8
+MAX_MOMENTS: Final = 48
+MAX_REASONS: Final = 60
 """The maximum number of reasons, and of lines of evidence, that are kept for one verdict."""
-MOST_CHANGES: Final = 40
+MAX_CHANGES: Final = 40
 
 
 class End(Word):
@@ -110,7 +110,7 @@ def remember(history: History, trial: Trial, now: RunningBoot) -> History:
     for failed in trial.condemned:
         history = _with_failure(history, trial, failed, now)
     history = _with_running(history, trial, now)
-    return tuple(_with_changes(past, now.outlook) for past in history)[-MOST_BOOTS:]
+    return tuple(_with_changes(past, now.outlook) for past in history)[-MAX_BOOTS:]
 
 
 # --- failed boot sets ---------------------------------------------------------------------------
@@ -123,7 +123,7 @@ def _with_failure(history: History, trial: Trial, failed: Condemned, now: Runnin
         for past in history
     ):
         return history
-    if len(history) >= MOST_BOOTS and failed.at < history[1].at:
+    if len(history) >= MAX_BOOTS and failed.at < history[1].at:
         return history  # already dropped; the first entry may be the boot that reported it
     boot = _boot_of(trial, failed)
     last = history[-1] if history else None
@@ -152,7 +152,7 @@ def _is_boot_of(past: PastBoot, boot: BootId, failed: Condemned) -> bool:
 
 def _failed_boot(trial: Trial, failed: Condemned, boot: BootId, version: str) -> PastBoot:
     moments = [moment.at for moment in trial.story if moment.boot == boot]
-    verdict = Verdict(outcome=Outcome.WORSE, reasons=failed.reasons[:MOST_REASONS])
+    verdict = Verdict(outcome=Outcome.WORSE, reasons=failed.reasons[:MAX_REASONS])
     judged = (Judgement(boot=boot, at=failed.at, verdict=verdict),) if failed.reasons else ()
     is_last = any(moment.at == failed.at for moment in trial.story)
     candidate = trial.candidate if is_last else None
@@ -230,14 +230,14 @@ def _verdicts(past: PastBoot, verdict: Verdict | None, at: Timestamp) -> tuple[J
     failing = (c for c in verdict.checks if c.answer is not CheckAnswer.PASS and not is_idle(c))
     verdict = Verdict(
         outcome=verdict.outcome,
-        reasons=verdict.reasons[:MOST_REASONS],
+        reasons=verdict.reasons[:MAX_REASONS],
         checks=tuple(replace(check, notes=(), broken=(), state="") for check in failing),
-        evidence=verdict.evidence[:MOST_REASONS],
+        evidence=verdict.evidence[:MAX_REASONS],
     )
     new = Judgement(boot=past.boot, at=at, verdict=verdict)
     if not past.verdicts or past.verdicts[-1].verdict.outcome is not verdict.outcome:
         first, later = past.verdicts[:1], past.verdicts[1:]
-        return (*first, *later[2 - MOST_VERDICTS :], new)
+        return (*first, *later[2 - MAX_VERDICTS :], new)
     *others, last = past.verdicts
     if len(verdict.reasons) <= len(last.verdict.reasons):
         return past.verdicts
@@ -246,7 +246,7 @@ def _verdicts(past: PastBoot, verdict: Verdict | None, at: Timestamp) -> tuple[J
 
 def _story(past: PastBoot, trial: Trial, *, everything: bool) -> tuple[Moment, ...]:
     told = (moment for moment in trial.story if everything or moment.boot == past.boot)
-    return (*past.story, *(moment for moment in told if moment not in past.story))[-MOST_MOMENTS:]
+    return (*past.story, *(moment for moment in told if moment not in past.story))[-MAX_MOMENTS:]
 
 
 def _end(past: PastBoot, trial: Trial, before: Sequence[PastBoot]) -> End:
@@ -290,6 +290,6 @@ def _with_changes(past: PastBoot, outlook: Outlook | None) -> PastBoot:
     return replace(
         past,
         summary=wanted.summary,
-        changes=rows[:MOST_CHANGES],
-        more_changes=len(rows[MOST_CHANGES:]),
+        changes=rows[:MAX_CHANGES],
+        more_changes=len(rows[MAX_CHANGES:]),
     )

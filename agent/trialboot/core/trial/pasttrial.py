@@ -25,8 +25,8 @@ class PastTrial:
     @property
     def story(self) -> tuple[Moment, ...]:
         """All moments of the trial, the oldest first, each once."""
-        told = (moment for past in (self.boot, *self.after) for moment in past.story)
-        return tuple(dict.fromkeys(told))
+        moments = (moment for past in (self.boot, *self.after) for moment in past.story)
+        return tuple(dict.fromkeys(moments))
 
 
 def last_trial(history: History) -> int:
@@ -82,13 +82,13 @@ def reason_of(past: PastBoot) -> str:
     return first_reason(verdict) if verdict and verdict.reasons else ""
 
 
-def headline(told: PastTrial, node: str) -> str:
+def headline(trial: PastTrial, node: str) -> str:
     """Return what happened on a node, in one sentence."""
-    kernel = told.boot.release
+    kernel = trial.boot.release
     words = {
         End.ON_TRIAL: f"{kernel} is on trial on {node}, and has no verdict yet",
         End.BLESSED: f"{kernel} was tried on {node}, proved itself and became the known-good",
-        End.CONDEMNED: _failure(told, node),
+        End.CONDEMNED: _failure(trial, node),
         End.NOT_KEPT: f"{kernel} proved itself on {node}, but could not be kept as the known-good",
         End.CUT_SHORT: f"The trial of {kernel} on {node} was cut short, without a decision",
         End.RECOVERED: f"{kernel} proved the network of {node} after a rollback",
@@ -97,11 +97,11 @@ def headline(told: PastTrial, node: str) -> str:
         End.WORSE: f"The network of {node} is worse on {kernel}; no trial was on",
         End.UNSURE: f"It is not known if {kernel} keeps the network of {node}",
     }
-    return f"{words[told.boot.end]}."
+    return f"{words[trial.boot.end]}."
 
 
-def _failure(told: PastTrial, node: str) -> str:
-    boot, last = told.boot, told.after[-1] if told.after else None
+def _failure(trial: PastTrial, node: str) -> str:
+    boot, last = trial.boot, trial.after[-1] if trial.after else None
     head = f"The trial of {boot.release} on {node} failed"
     if not boot.trial:
         head = f"{boot.release} was given up on {node}"

@@ -78,11 +78,11 @@ def boots_another(
     good, is_back = trial.known_good, trial.pinned and outlook.changes == ()
     if good is None or not (is_back or why_held_back(trial, outlook, no_permission=no_permission)):
         return None if isinstance(outlook.changes, Unknown) else bool(outlook.changes)
-    loads = _somebodys_one_shot(outlook) or good
+    loads = _foreign_one_shot(outlook) or good
     return None if trial.running is None else trial.running.boot_set != loads
 
 
-def _somebodys_one_shot(outlook: Outlook) -> BootSet | None:
+def _foreign_one_shot(outlook: Outlook) -> BootSet | None:
     """Return what a one-shot boots that is not for the wanted boot set; None without one."""
     rows = () if isinstance(outlook.changes, Unknown) else outlook.changes
     has_one = any(row.kind is Kind.ONE_SHOT for row in rows)

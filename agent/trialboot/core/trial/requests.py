@@ -24,7 +24,7 @@ from trialboot.core.trial.events import (
 )
 from trialboot.core.trial.values import (
     AT_REST,
-    MOST_ALLOWED,
+    MAX_ALLOWED,
     Choice,
     Decision,
     Hold,
@@ -89,7 +89,7 @@ def allowed(trial: Trial, event: Allowed) -> Decision:
     refused = trial.refused
     if refused is None or not refused.objections:
         return Decision(trial=trial)
-    fingerprints = (*trial.allowed, refused.fingerprint)[-MOST_ALLOWED:]
+    fingerprints = (*trial.allowed, refused.fingerprint)[-MAX_ALLOWED:]
     words = f"allow: the operator wants {refused.release} to be tried anyway"
     trial = replace(trial, allowed=fingerprints, refused=None)
     return Decision(trial=with_story(trial, event.at, words))

@@ -15,9 +15,9 @@ from trialboot.core.trial.node import DesiredState, Notice
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Phase
 
-MOST_MOMENTS: Final = 24
-MOST_ALLOWED: Final = 8
-MOST_CURES: Final = 8
+MAX_MOMENTS: Final = 24
+MAX_ALLOWED: Final = 8
+MAX_CURES: Final = 8
 """The limit on remembered cures, and on cures of one boot set until the operator's «retry»."""
 NO_BOOT: Final = BootId("")
 
@@ -287,9 +287,9 @@ def without_candidate(trial: Trial) -> Trial:
 
 
 def with_story(trial: Trial, at: Timestamp, text: str) -> Trial:
-    """Add one line to a trial's story, and drop the oldest lines beyond `MOST_MOMENTS`."""
+    """Add one line to a trial's story, and drop the oldest lines beyond `MAX_MOMENTS`."""
     story = (*trial.story, Moment(at=at, boot=trial.boot, text=text))
-    return replace(trial, story=story[-MOST_MOMENTS:])
+    return replace(trial, story=story[-MAX_MOMENTS:])
 
 
 def first_reason(verdict: Verdict) -> str:

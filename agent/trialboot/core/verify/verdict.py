@@ -9,7 +9,7 @@ from trialboot.core.language import Word
 from trialboot.core.verify.checkname import CheckName
 from trialboot.core.words import Outcome
 
-MOST_REASONS: Final = 12
+MAX_REASONS: Final = 12
 """The maximum number of sentences shown for one check; the rest are only counted."""
 NOT_TRIED: Final = "not tried: "
 """The prefix of a reason that does not count against the boot."""
@@ -104,10 +104,10 @@ def check_of(
 
 
 def first_reasons(words: Sequence[str], of: str) -> tuple[str, ...]:
-    """Return the first `MOST_REASONS` sentences, and how many more there are."""
-    left = len(words) - MOST_REASONS
+    """Return the first `MAX_REASONS` sentences, and how many more there are."""
+    left = len(words) - MAX_REASONS
     more = [f"... and {left} more of {of}"] if left > 0 else []
-    return (*words[:MOST_REASONS], *more)
+    return (*words[:MAX_REASONS], *more)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -10,7 +10,7 @@ from trialboot.host.door import Host
 from trialboot.loaders.menu_files import KEPT_FIRMWARE, boot_sets
 
 MEBIBYTE: Final = 1 << 20
-MOST: Final = 4096 * MEBIBYTE
+MAX_BYTES: Final = 4096 * MEBIBYTE
 """The vault's size limit: more than two boot sets of a big distribution, without links."""
 _FOLDERS: Final = 8 * MEBIBYTE
 """Size of the folders of linked trees: 1,500 folders of 4 KiB, and a little more."""
@@ -48,9 +48,9 @@ def free_at(host: Host, place: str) -> int:
 def check_share(host: Host, needed: int) -> None:
     """Check that the vault may grow by `needed` bytes. Raises `VaultRoomError`."""
     has = own_size(host) if needed else 0
-    if has + needed > MOST:
+    if has + needed > MAX_BYTES:
         raise VaultRoomError(
-            f"the vault may take {MOST // MEBIBYTE} MiB: it has {_mebibytes(has)} MiB, and "
+            f"the vault may take {MAX_BYTES // MEBIBYTE} MiB: it has {_mebibytes(has)} MiB, and "
             f"{_mebibytes(needed)} MiB would be added by copies"
         )
 

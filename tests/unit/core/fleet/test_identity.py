@@ -9,8 +9,8 @@ from tests.unit.core.verify.samples import contract
 from trialboot.core.facts import Package, Unknown
 from trialboot.core.filetree import Tree
 from trialboot.core.fleet.board import Candidate, Entry
-from trialboot.core.fleet.identity import MOST_OF_A_KIND, ROOM, cohort_of, parts_of
-from trialboot.core.fleet.messages import MOST_BYTES, MOST_PARTS_BYTES, entry_text, parse_board
+from trialboot.core.fleet.identity import MAX_OF_A_KIND, ROOM, cohort_of, parts_of
+from trialboot.core.fleet.messages import MAX_BYTES, MAX_PARTS_BYTES, entry_text, parse_board
 from trialboot.core.nextboot.compare import changes
 from trialboot.core.nextboot.facts import Interface, ModuleFile
 from trialboot.core.nextboot.snapshot import BootDetail
@@ -85,7 +85,7 @@ def test_firmware_counts_if_a_loaded_module_asks_for_it() -> None:
 
 def test_many_parts_become_one_that_is_the_same_everywhere() -> None:
     blind = replace(USE, modules=Unknown("no permission"))
-    files = tuple((f"fw/{n:02}.bin", "5" * 64) for n in range(MOST_OF_A_KIND - 1))
+    files = tuple((f"fw/{n:02}.bin", "5" * 64) for n in range(MAX_OF_A_KIND - 1))
     after = with_firmware(*files)
     (part,) = parts_of(BEFORE, after, changes(BEFORE, after, blind))
     assert part.startswith("firmware x13 ")
@@ -155,14 +155,14 @@ def test_words_that_came_are_printable_and_the_largest_candidate_fits_into_an_en
     found = parts_of(BEFORE, after, changes(BEFORE, after, used))
     assert len(found) == 24
     assert all(part.isprintable() for part in found)
-    assert sum(ROOM.values()) <= MOST_PARTS_BYTES
+    assert sum(ROOM.values()) <= MAX_PARTS_BYTES
     entry = Entry(
         node="a",
         said=Said.SOUND,
         at="2026-01-01T00:00:00Z",
         candidate=Candidate(parts=found, like="b"),
     )
-    assert len(entry_text(entry).encode()) <= MOST_BYTES
+    assert len(entry_text(entry).encode()) <= MAX_BYTES
     assert parse_board({"node.a": entry_text(entry)}, "1").entries == (entry,)
 
 

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from trialboot.core.facts import Unknown
 from trialboot.core.fleet.board import ANY, Board, Candidate, Entry, Gate, Rules
-from trialboot.core.fleet.messages import MOST_BYTES, entry_key, entry_text, parse_board
+from trialboot.core.fleet.messages import MAX_BYTES, entry_key, entry_text, parse_board
 from trialboot.core.words import Said
 
 KERNEL = "kernel 5.15.0-72-generic #79-Ubuntu SMP Wed Apr 19 08:22:18 UTC 2023"
@@ -166,7 +166,7 @@ def test_a_long_entry_is_cut() -> None:
         why="𝄞" * 9000,
     )
     text = entry_text(long)
-    assert 2000 < len(text.encode()) <= MOST_BYTES
+    assert 2000 < len(text.encode()) <= MAX_BYTES
     (read,) = parse_board({"node.a": text}, "7").entries
     assert read.candidate.parts
     assert read.candidate.parts == parts[: len(read.candidate.parts)]

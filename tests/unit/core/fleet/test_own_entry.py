@@ -13,7 +13,7 @@ from tests.unit.core.trial.test_reboot import OUTLOOK
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.fleet.board import ANY, ENOUGH, Board, Candidate, Claim, Entry, Gate, Rules
 from trialboot.core.fleet.decision import ask
-from trialboot.core.fleet.messages import MOST_BYTES, entry_text, parse_board
+from trialboot.core.fleet.messages import MAX_BYTES, entry_text, parse_board
 from trialboot.core.fleet.own_entry import (
     CROWDED,
     ThisNode,
@@ -370,7 +370,7 @@ def test_an_entry_holds_the_newest_failures_first_and_proofs_last() -> None:
     proofs = [says("me", Said.SOUND, 100 + n, f"kernel {n}") for n in range(5)]
     entry = joined(TRYING, *proofs, *failures)
     assert entry is not None
-    assert len(entry_text(entry).encode()) <= MOST_BYTES
+    assert len(entry_text(entry).encode()) <= MAX_BYTES
     kept = [each for each in entry.all if each.said is Said.WORSE]
     assert kept == failures[::-1][: len(kept)]
     assert 10 < len(kept) < 20

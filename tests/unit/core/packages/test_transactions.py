@@ -13,7 +13,7 @@ from trialboot.core.facts import BootId, Unknown
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.note import NOBODY, Leader, Note
 from trialboot.core.packages.transaction import (
-    NOT_TOLD,
+    NO_REPORT,
     WHOLE,
     ClockReading,
     Condition,
@@ -28,10 +28,10 @@ from trialboot.core.packages.transaction import (
 )
 from trialboot.core.packages.transactions import (
     KEPT,
+    MAX_TEXT,
     QUIET,
     ROWS,
     SILENT,
-    TEXT_AT_MOST,
     add_notes,
     leaders_to_check,
     reconcile,
@@ -313,7 +313,7 @@ def test_a_change_that_no_hook_told_of_is_a_transaction_of_its_own() -> None:
     assert states(journal) == ["closed/1", "closed/1"]
     assert journal[1] == Transaction(
         key="11111111-900.00-0-1",
-        manager=NOT_TOLD,
+        manager=NO_REPORT,
         boot=BOOT,
         leader=NOBODY,
         opened_at=900,
@@ -624,7 +624,7 @@ def test_of_what_is_unknown_only_the_plan_is_dropped() -> None:
 
 def test_long_texts_are_cut() -> None:
     (one,) = taken(note("begin", 1, command="c" * 5000, user="u" * 5000))
-    assert (len(one.command), len(one.user)) == (TEXT_AT_MOST, TEXT_AT_MOST)
+    assert (len(one.command), len(one.user)) == (MAX_TEXT, MAX_TEXT)
 
 
 # --- whatever comes -----------------------------------------------------------------------------

@@ -24,7 +24,7 @@ from tests.unit.core.trial.test_machine import (
 )
 from trialboot.core.trial.events import Cured
 from trialboot.core.trial.machine import step
-from trialboot.core.trial.values import MOST_CURES, Choice, Policy, Trial
+from trialboot.core.trial.values import MAX_CURES, Choice, Policy, Trial
 from trialboot.core.words import Phase
 
 
@@ -80,7 +80,7 @@ def test_each_pair_is_tried_once() -> None:
 
 def test_after_many_cures_only_the_operator_has_it_tried_again() -> None:
     failed = back(refused("0"))
-    for count in range(1, MOST_CURES):
+    for count in range(1, MAX_CURES):
         failed = back(refused(str(count), tried_again(failed, str(count))))
     assert not is_changed_by(failed, cure("another"))
     assert step(failed, RETRY, ARMED).trial.condemned == ()
@@ -114,7 +114,7 @@ def test_retry_forgets_with_which_programs_it_was_tried() -> None:
 def test_the_cures_of_the_last_boot_sets_are_remembered() -> None:
     trial = back(refused("old"))
     (mark,) = trial.condemned
-    marks = [replace(mark, fingerprint=f"{count:064}") for count in range(MOST_CURES + 1)]
+    marks = [replace(mark, fingerprint=f"{count:064}") for count in range(MAX_CURES + 1)]
     trial = replace(trial, condemned=tuple(marks))
     for each in marks:
         event = Cured(at=AT, fingerprint=each.fingerprint, programs="new")

@@ -50,7 +50,7 @@ LAW: Final = (machine, booting, arming, curing, drill, ending, marks, armed, tur
 MUTANTS: Final = {mutant.name: mutant for module in LAW for mutant in mutants_of(module)}
 CONDEMNED_ONCE: Final = "isinstance(once, Choice) and is_condemned(trial, once.boot_set)"
 CURES: Final = (
-    "curing._helps: programs not in failed.programs and 0 < len(failed.programs) < MOST_CURES"
+    "curing._helps: programs not in failed.programs and 0 < len(failed.programs) < MAX_CURES"
 )
 WRONG: Final = {
     Family.LIFE: {
@@ -124,7 +124,7 @@ WRONG: Final = {
     },
     Family.CNI: {
         "a boot set is tried twice with the same programs": (
-            f"{CURES} -> 0 < len(failed.programs) < MOST_CURES"
+            f"{CURES} -> 0 < len(failed.programs) < MAX_CURES"
         ),
         "it is forgotten for which programs a boot set was cured": (
             "curing.with_failure: (*before, *failed.programs) -> (*failed.programs,)"

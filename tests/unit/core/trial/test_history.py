@@ -18,9 +18,9 @@ from tests.unit.core.trial.test_machine import GOOD, NEW, SOUND, UNSURE, WORSE
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.trial.events import Booted, Event, KeepFailed, Seen
 from trialboot.core.trial.history import (
-    MOST_BOOTS,
-    MOST_CHANGES,
-    MOST_VERDICTS,
+    MAX_BOOTS,
+    MAX_CHANGES,
+    MAX_VERDICTS,
     End,
     PastBoot,
     RunningBoot,
@@ -178,10 +178,10 @@ def test_a_boot_that_the_operator_gives_up_is_condemned_without_a_trial() -> Non
 
 def test_only_the_last_boots_are_kept_and_a_dropped_failure_stays_dropped() -> None:
     node = played(*NEVER_CAME_UP)
-    for number in range(MOST_BOOTS):
+    for number in range(MAX_BOOTS):
         node.start(BootId(f"later-{number}"), GOOD, f"2026-02-01T00:{number:02}:00Z")
         node.judge(SOUND, f"2026-02-01T00:{number:02}:30Z")
-    assert len(node.history) == MOST_BOOTS
+    assert len(node.history) == MAX_BOOTS
     assert {past.end for past in node.history} == {End.SOUND}
 
 
@@ -193,11 +193,11 @@ def test_verdicts_are_kept_when_the_outcome_changes_and_the_fuller_one_of_equals
     outcomes = [judged.verdict.outcome for judged in node.history[0].verdicts]
     assert outcomes == [Outcome.SOUND, Outcome.WORSE, Outcome.SOUND]
     assert node.history[0].verdicts[1].verdict == full
-    for _ in range(MOST_VERDICTS):
+    for _ in range(MAX_VERDICTS):
         node.judge(UNSURE, at(6))
         node.judge(WORSE, at(7))
     kept = node.history[0].verdicts
-    assert len(kept) == MOST_VERDICTS
+    assert len(kept) == MAX_VERDICTS
     assert (kept[0].at, kept[-1].at) == (at(2), at(7))
 
 
@@ -229,9 +229,9 @@ def test_changes_are_only_those_of_the_candidate(outlook: Outlook | None) -> Non
 def test_many_changes_are_counted() -> None:
     node = played(*ON_TRIAL)
     assert isinstance(OUTLOOK.changes, tuple)
-    node.outlook = replace(OUTLOOK, wanted=NEW, changes=OUTLOOK.changes[:1] * (MOST_CHANGES + 3))
+    node.outlook = replace(OUTLOOK, wanted=NEW, changes=OUTLOOK.changes[:1] * (MAX_CHANGES + 3))
     node.remember(at(5))
-    assert (len(node.history[-1].changes), node.history[-1].more_changes) == (MOST_CHANGES, 3)
+    assert (len(node.history[-1].changes), node.history[-1].more_changes) == (MAX_CHANGES, 3)
 
 
 NOW = RunningBoot(

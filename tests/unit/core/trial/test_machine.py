@@ -45,8 +45,8 @@ from trialboot.core.trial.machine import LEGAL, IllegalMoveError, step
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.values import (
     AT_REST,
-    MOST_ALLOWED,
-    MOST_MOMENTS,
+    MAX_ALLOWED,
+    MAX_MOMENTS,
     Choice,
     Condemned,
     Decision,
@@ -566,11 +566,11 @@ def test_what_the_operator_allows_is_that_very_boot_set() -> None:
 
 def test_the_operators_leave_is_remembered_for_a_few_boot_sets() -> None:
     trial = STEADY
-    for number in range(MOST_ALLOWED + 3):
+    for number in range(MAX_ALLOWED + 3):
         lacking = choice(str(number), "", "", "ice is missing")
         trial = step(step(trial, seen(lacking), ARMED).trial, ALLOW, ARMED).trial
-    assert len(trial.allowed) == MOST_ALLOWED
-    assert trial.allowed[-1] == boot_set(str(MOST_ALLOWED + 2)).fingerprint
+    assert len(trial.allowed) == MAX_ALLOWED
+    assert trial.allowed[-1] == boot_set(str(MAX_ALLOWED + 2)).fingerprint
 
 
 def test_a_one_shot_that_is_put_right_is_told() -> None:
@@ -930,9 +930,9 @@ def test_the_story_starts_anew_with_each_trial_and_stays_short() -> None:
     old = step(RECOVERED, RETRY, ARMED).trial
     armed = step(old, seen(choice("new", summary="another kernel")), ARMED).trial
     assert [moment.text.split(" (")[0] for moment in armed.story] == ["armed: another kernel"]
-    for _ in range(MOST_MOMENTS + 5):
+    for _ in range(MAX_MOMENTS + 5):
         armed = step(replace(armed, condemned=RECOVERED.condemned), RETRY, ARMED).trial
-    assert len(armed.story) == MOST_MOMENTS
+    assert len(armed.story) == MAX_MOMENTS
 
 
 def test_an_illegal_move_is_a_bug_and_not_a_silence(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -28,7 +28,7 @@ from trialboot.core.verify.contract import NO_AMENDMENTS, Amendments
 from trialboot.core.verify.earlier import BrokenPromise, failures_of, keep_undecided
 from trialboot.core.verify.facts import Agent, Cni, Gateway, Network, Sysctl
 from trialboot.core.verify.judging import Patience, Sample, judge_samples
-from trialboot.core.verify.verdict import MOST_REASONS, Check, CheckAnswer, Verdict
+from trialboot.core.verify.verdict import MAX_REASONS, Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome
 
 BARE = replace(NETWORK, attachments=without(NETWORK, *on_pods(1, 2, 3, 4, 5)).attachments)
@@ -217,11 +217,11 @@ def test_an_agent_that_had_not_started_yet_has_not_failed() -> None:
 
 
 def test_of_many_only_the_first_are_told() -> None:
-    many = [BrokenPromise("pods", f"{number}") for number in range(MOST_REASONS + 1)]
+    many = [BrokenPromise("pods", f"{number}") for number in range(MAX_REASONS + 1)]
     (found,) = keep_undecided((Check(name="pods", answer=CheckAnswer.PASS),), many)
-    assert len(found.reasons) == MOST_REASONS + 1
+    assert len(found.reasons) == MAX_REASONS + 1
     assert found.reasons[-1] == "... and 1 more of the check «pods»"
-    assert len(found.broken) == MOST_REASONS + 1
+    assert len(found.broken) == MAX_REASONS + 1
 
 
 def test_what_could_not_be_read_forgets_nothing() -> None:

@@ -34,7 +34,7 @@ from settings import Settings, read_settings
 BRIDGE: Final = "cni0"
 BRIDGE_ADDRESS: Final = "10.244.0.1"
 POD: Final = "tcni-pod"
-MOST_PODS: Final = 240  # addresses from .11 on
+MAX_PODS: Final = 240  # addresses from .11 on
 OTHER_NODES: Final = ("10.244.1.0/24", "10.244.2.0/24")
 TUNNEL: Final = "tcni.1"
 TUNNELLED: Final = {"10.244.3.0": "10.0.2.103", "10.244.4.0": "10.0.2.104"}
@@ -210,7 +210,7 @@ def run(settings: Settings) -> None:
 
 def replace_pods(pods: list[Pod], hooks: Hooks, every: float) -> None:
     """Let a pod go and another come, every so many seconds, for ever."""
-    for number in itertools.cycle(range(len(pods) + 1, MOST_PODS + 1)):
+    for number in itertools.cycle(range(len(pods) + 1, MAX_PODS + 1)):
         time.sleep(every)
         remove_pod(pods.pop(0), hooks)
         pods.append(add_pod(number, hooks))

@@ -84,7 +84,7 @@ _PROG_QUERY: Final = 16
 _LINK_CREATE: Final = 28
 _LINK_DETACH: Final = 34
 _LOG_SIZE: Final = 1 << 20
-_MOST_PROGRAMS: Final = 64
+_MAX_PROGRAMS: Final = 64
 _LOAD_TRIES: Final = 5  # the verifier answers EAGAIN when a signal is pending
 
 # ---- instructions ----------------------------------------------------------------------------
@@ -225,7 +225,7 @@ def prog_detach(target_fd: int, prog_fd: int, attach_type: int) -> None:
 
 def prog_query(target: int, attach_type: int) -> list[int]:
     """Ids of the programs attached there (target: descriptor, or ifindex for tcx)."""
-    ids = (ctypes.c_uint32 * _MOST_PROGRAMS)()
+    ids = (ctypes.c_uint32 * _MAX_PROGRAMS)()
     layout = "=IIIIQIIQQQQ"
     attr = ctypes.create_string_buffer(
         struct.pack(
