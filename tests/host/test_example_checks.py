@@ -72,7 +72,7 @@ def test_a_host_without_such_a_thing_passes(inside, name):
 # --- the cluster's DNS ---------------------------------------------------------------------------
 
 
-def serve_dns(code):
+def serve_dns(code, flags=0x81):
     """Answer each question at the address of the cluster's DNS with this code; None: never."""
     sh(f"ip addr add {DNS}/32 dev lo")
     server = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
@@ -82,7 +82,7 @@ def serve_dns(code):
         while True:
             question, client = server.recvfrom(4096)
             if code is not None:
-                server.sendto(question[:2] + bytes([0x81, 0x80 | code]) + question[4:], client)
+                server.sendto(question[:2] + bytes([flags, 0x80 | code]) + question[4:], client)
 
     threading.Thread(target=answer, daemon=True).start()
 
@@ -109,6 +109,16 @@ def test_the_dns_is_asked_from_the_node(inside, code, told):
 
     start = f"the cluster's DNS {DNS}, asked from the node, "
     assert inside(node) == (told[0], told[1] and f"{start}{told[1]}\n")
+
+
+def test_an_echo_of_the_question_is_not_an_answer(inside):
+    def node():
+        configure_dns()
+        serve_dns(0, flags=0x01)
+        return check("10-cluster-dns")
+
+    line = f"the cluster's DNS {DNS}, asked from the node, answers with something else\n"
+    assert inside(node) == (2, line)
 
 
 def test_the_dns_is_found_in_what_pods_were_given(inside):

@@ -45,6 +45,11 @@ def is_shell(path: Path) -> bool:
     return first.startswith((b"#!/bin/sh", b"#!/usr/bin/env bash", b"# shellcheck shell=sh"))
 
 
+def is_python(path: Path) -> bool:
+    with path.open("rb") as file:
+        return file.readline().startswith(b"#!/usr/bin/python3")
+
+
 def shell_scripts() -> list[Path]:
     found = (path for folder in _FOLDERS_WITH_SHELL for path in (ROOT / folder).rglob("*"))
     return sorted(path for path in found if path.is_file() and is_shell(path))
@@ -52,6 +57,15 @@ def shell_scripts() -> list[Path]:
 
 def test_ruff_has_nothing_to_say() -> None:
     run(beside_python("ruff"), "check", "--quiet", ".")
+
+
+def test_ruff_sees_every_python_program() -> None:
+    argv = [str(beside_python("ruff")), "check", "--show-files", "."]
+    seen = subprocess.run(argv, cwd=ROOT, capture_output=True, text=True, check=True).stdout
+    files = (path for folder in _FOLDERS_WITH_SHELL for path in (ROOT / folder).rglob("*"))
+    programs = [path for path in files if path.is_file() and is_python(path)]
+    assert programs
+    assert [path for path in programs if str(path) not in seen.splitlines()] == []
 
 
 def test_the_formatter_has_nothing_to_change() -> None:
