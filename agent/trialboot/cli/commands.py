@@ -37,14 +37,14 @@ from trialboot.writers.dropins import DoctorSetting
 class _Command:
     """A command as `--help` shows it, and the function that carries it out.
 
-    That is called with the host, and each argument and option by its name. Only its own module is
-    imported, so that the others cost no time.
+    The function is called with the host, and with each argument and option by name. Only its own
+    module is imported, so that the other commands cost no time.
     """
 
     def __init__(self, function: str, text: str, *options: Option, names: str = "") -> None:
         self.function = function
         self.names = (names or function.partition(".")[2].replace("_", "-")).split()
-        """The first one is that of its function, if no other is given; the others are older."""
+        """Its name, by default that of its function, followed by older aliases."""
         self.text = text
         self.options = options
 
@@ -229,7 +229,7 @@ class _Parser(argparse.ArgumentParser):
 
 
 def parser_of(word: str = "") -> argparse.ArgumentParser:
-    """Make the parser of the command that is this word; for any other word, of all commands."""
+    """Return the parser of the command `word`, or of all commands if there is no such one."""
     parser = _Parser(
         prog="trialboot", description="Automatic rollback for kernel, firmware and boot updates."
     )

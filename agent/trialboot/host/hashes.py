@@ -1,4 +1,4 @@
-"""Hashes files and trees with SHA-256; what has not changed since is known from a cache."""
+"""Hashes files and trees with SHA-256; the hashes of unchanged files come from a cache."""
 
 import errno
 import hashlib
@@ -126,7 +126,7 @@ def read_tree(
 
 
 def key_of(status: os.stat_result) -> str:
-    """Return the key of a file in a `Cache`: another one after each change."""
+    """Return the key of a file in a `Cache`, which changes whenever the file does."""
     return f"{status.st_dev}:{status.st_ino}:{status.st_size}:{status.st_ctime_ns}"
 
 
