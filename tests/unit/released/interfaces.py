@@ -31,6 +31,7 @@ from trialboot.cli.commands import parser_of
 from trialboot.cli.doctorreport import json_of
 from trialboot.cli.standalone import OUTCOME_CODES
 from trialboot.cluster import node
+from trialboot.cluster.drain import PodsSeen
 from trialboot.config import Config
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.facts import ApiServer, Unknown
@@ -39,13 +40,15 @@ from trialboot.core.fleet.look import Looked
 from trialboot.core.fleet.messages import entry_key, entry_text
 from trialboot.core.language import Word
 from trialboot.core.nextboot.rehearsal import Rehearsal
-from trialboot.core.nextboot.snapshot import BootedSet
+from trialboot.core.nextboot.snapshot import BootedSet, StartedPrograms
 from trialboot.core.packages.change import Package
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.record import stored_keys, stored_name
+from trialboot.core.trial.absence import Absence
 from trialboot.core.trial.drill import Order
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.history import PastBoot
+from trialboot.core.trial.marks import Foretold
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.notification import Delivery, Known, NotifiedEvent, document_of
 from trialboot.core.trial.outlook import Outlook
@@ -54,6 +57,7 @@ from trialboot.core.verify.contract import Amendments, Contract
 from trialboot.core.verify.loadtest import LoadTest, Manifest
 from trialboot.core.verify.operatorchecks import CheckLevel, judge_result
 from trialboot.core.verify.proof import Proof
+from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Said
 from trialboot.daemon import bus, journal
@@ -67,7 +71,7 @@ PROMISED: Final = Path(__file__).parent / "interfaces.json"
 RECORDS: Final = (
     Decision, DesiredState, Delivered, Trouble, Contract, Transaction, Package, Outlook, Judgement,
     BootedSet, Manifest, LoadTest, Proof, PastBoot, Known, Delivery, Order, Rehearsal, ApiServer,
-    Membership, Waiting, Asked, Looked,
+    Membership, Waiting, Asked, Looked, Absence, Foretold, StartedPrograms, Unlearned, PodsSeen,
 )  # fmt: skip
 _FREE_LABELS: Final = ("version", "mode", "running", "known_good", "program", "release")
 _JSON: Final = {str: "text", bool: "truth", int: "number", float: "number", type(None): "null"}

@@ -24,6 +24,8 @@ from trialboot.core.doctor.diagnosis import Diagnosis
 from trialboot.core.doctor.examined import DoctorRow, Severity
 from trialboot.core.facts import BootId, EntryId, ProgramSize, Unknown
 from trialboot.core.nextboot.rehearsal import LostProgram, Rehearsal
+from trialboot.core.packages.change import PackageChange
+from trialboot.core.packages.transaction import Transaction
 from trialboot.core.trial.history import History
 from trialboot.core.trial.notification import Notification, NotifiedEvent
 from trialboot.core.trial.values import Drill, Drilled, Failure, Hold, Trial
@@ -76,13 +78,17 @@ def busy() -> dict[str, Any]:
         drill=Drill(failure=Failure.PANIC, at=AT, boot=boot, entry=EntryId("e")),
         drilled=Drilled(failure=Failure.PANIC, at=AT, boot=boot, survived=True, text="t"),
     )
+    kernel = PackageChange(name="linux-image-6.1-new", architecture="amd64", before="", after="1")
+    run = Transaction(key="k", manager="apt", boot=boot, opened_at=1.0, time=AT, changes=(kernel,))
     return state(
         made,
+        transactions=(run,),
         outlook=outlook(damage=("d",), evidence=("e",), not_seen=("n",), rehearsed="r"),
         delivered=Delivered(desired=WISH, cordoned=True, foreign=False),
         trouble=("t",),
         against_reboot=("r",),
         boot_duration=1.0,
+        away=1.0,
         asked=ASKED,
         no_permission="n",
     )
