@@ -20,11 +20,12 @@ from trialboot.host.files import opened
 _CHECKPOINT: Final = 0x4004662B
 """EXT4_IOC_CHECKPOINT, _IOW('f', 43, __u32), since Linux 5.14 (fs/ext4/ext4.h)."""
 _DRY_RUN: Final = 0x4
-_MOUNTS: Final = "/proc/self/mountinfo"
 _MOUNT: Final = regex(
     r"\d+ \d+ (\d{1,9}:\d{1,9}) (\S+) (\S+) [^\n]*? - (\S+) (?:(\S*) (\S+))?", re.ASCII
 )
 """Device, root, mount point, type, source, superblock options; skips other fields before `-`."""
+_READ_ONLY: Final = frozenset({"ro", "emergency_ro"})
+"""Superblock options. Since Linux 6.15, ext4 shows the second after `errors=remount-ro`."""
 _SECTOR: Final = 512
 _REMOTE: Final = frozenset({"nfs", "nfs4", "cifs", "smb3", "ceph"})
 _SESSIONS: Final = ("session", "nvme-fabrics")
@@ -52,10 +53,10 @@ class Mount:
         return self.source[self.source.find("/") :] if "/" in self.source else ""
 
 
-def mounts_of(host: Host) -> tuple[Mount, ...] | Unknown:
-    """Return all mounts, in the order in which they were mounted."""
+def mounts_of(host: Host, process: str = "self") -> tuple[Mount, ...] | Unknown:
+    """Return all mounts that a process sees, in the order in which they were mounted."""
     try:
-        return _parse(host.read_text(_MOUNTS))
+        return _parse(host.read_text(f"/proc/{process}/mountinfo"))
     except HostError as error:
         return Unknown(str(error))
 
@@ -65,7 +66,7 @@ def _parse(text: str) -> tuple[Mount, ...]:
     matches = map(_MOUNT.match, text.splitlines())
     fields = (match.groups(default="") for match in matches if match)
     return tuple(
-        Mount(root, place, file_system, device, "ro" in options.split(","), source)
+        Mount(root, place, file_system, device, bool(_READ_ONLY & {*options.split(",")}), source)
         for device, root, place, file_system, source, options in fields
     )
 
@@ -110,9 +111,12 @@ def remote_part(host: Host, mount: Mount) -> str | Unknown:
     if not device.exists():
         return Unknown(f"/sys/dev/block/{mount.device} is not there")
     below = devices_below(device.resolve())
-    # iSCSI, and NVMe over fabrics
-    remote = (each for each in below if any(part.startswith(_SESSIONS) for part in each.parts))
-    return next((disk.name for disk in remote), "")
+    return next((disk.name for disk in below if is_remote_disk(disk)), "")
+
+
+def is_remote_disk(device: Path) -> bool:
+    """Return whether a folder in /sys is that of a disk on iSCSI or on NVMe over fabrics."""
+    return any(part.startswith(_SESSIONS) for part in device.parts)
 
 
 def devices_below(device: Path) -> Iterator[Path]:
