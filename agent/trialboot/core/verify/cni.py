@@ -203,19 +203,27 @@ A tenant can give its containers and processes any name; their crash loops must 
 _TOOLS: Final = ("tg_", "falco", "pwru", "hubble")
 """Prefixes of programs of tools that watch a node and carry none of its traffic."""
 
+_PASSING: Final = r"load program: (?:cannot allocate memory|resource temporarily|interrupted)"
+"""Errors that a retry can cure."""
+_OF_PROGRAMS: Final = (
+    rf"BPF program is too large|BPF program load failed|Verifier error(?!.{{0,100}}{_PASSING})"
+    rf"|program \S+: (?!{_PASSING})load program:|(?:R\d+ )?is not a scalar"
+)
+_OF_RULES: Final = (
+    r'unknown option \\*"--set-mark\\*"|Extension \w+ revision \d+ not supported'
+    r"|Couldn't load match `\w+'|Could not process rule: Operation not supported"
+    r"|Kernel and userspace incompatible|set type not supported"
+)
+"""Messages of iptables, nft and ipset, which agents pass on."""
+PROGRAM_REFUSED: Final = regex(_OF_PROGRAMS)
+"""The decisive refusals that are about an eBPF program."""
+DECISIVE: Final = regex(f"{_OF_PROGRAMS}|{_OF_RULES}")
+"""Refusals that are fatal: no agent logs these for an optional feature and then continues."""
 REFUSAL: Final = regex(
-    r"BPF program is too large|BPF program load failed|Verifier error|load program:"
-    r"|failed to probe|Argument list too long"
-    r"|unknown option \"--set-mark\"|Extension MARK revision \d+ not supported"
-    r"|missing kernel module|is not a scalar|bpf_set_retval"
+    f"{_OF_PROGRAMS}|{_OF_RULES}|Verifier error|load program:|failed to probe"
+    "|Argument list too long|missing kernel module|bpf_set_retval"
 )
 """What CNIs and their agents log when the kernel refused something."""
-DECISIVE: Final = regex(
-    r"BPF program is too large|BPF program load failed|Verifier error"
-    r"|program \S+: load program:(?! (?:cannot allocate memory|resource temporarily|interrupted))"
-    r"|unknown option \"--set-mark\"|Extension MARK revision \d+ not supported|is not a scalar"
-)
-"""Refusals that are fatal: no agent logs these for an optional feature and then continues."""
 SPLAT: Final = regex(
     r"verifier bug|REG INVARIANTS VIOLATION|BPF program is too large|BUG: .*bpf|WARNING: .*bpf"
 )
