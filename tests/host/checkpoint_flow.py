@@ -12,9 +12,9 @@ from trialboot.host.files import write_durably
 from trialboot.host.mounts import checkpoint_journal
 
 
-def seen(image: str) -> str:
-    """Read the file as GRUB would: from the blocks, without the journal."""
-    argv = ["debugfs", "-R", "cat /file", image]
+def seen(image: str, path: str = "/file") -> str:
+    """Read a file as GRUB would: from the blocks, without the journal."""
+    argv = ["debugfs", "-R", f"cat {path}", image]
     return subprocess.run(argv, check=True, capture_output=True, text=True).stdout
 
 

@@ -83,26 +83,31 @@ def test_grub_editenv_and_we_read_each_other(tmp_path: Path) -> None:
     assert sorted(listed) == ["empty=", "next_entry=x=y", "saved_entry=a>b c"]
 
 
-def test_what_was_settled_is_seen_without_the_journal(tmp_path: Path) -> None:
+def run_on_ext4(tmp_path: Path, flow: str) -> Any:
+    """Run a program of this folder on a fresh ext4 image, and return the JSON that it prints."""
     image, place = tmp_path / "image", tmp_path / "mounted"
     place.mkdir()
     if shutil.which("mke2fs") is None:
         pytest.skip("mke2fs is not installed")
     made = tool("mke2fs", "-q", "-t", "ext4", image, "32M")
     assert made.returncode == 0, made.stderr
-    program: list[str | Path] = [
-        sys.executable,
-        Path(__file__).with_name("checkpoint_flow.py"),
-        image,
-        place,
-    ]
-    agent = f"PYTHONPATH={ROOT / 'agent'}"
+    program: list[str | Path] = [sys.executable, Path(__file__).with_name(flow), image, place]
+    agent = f"PYTHONPATH={ROOT / 'agent'}:{ROOT}"
     done = tool("unshare", "--mount", "env", agent, *program)
     if "loop" in done.stderr:
         pytest.skip(f"no loop device: {done.stderr.strip().splitlines()[-1]}")
     assert done.returncode == 0, done.stderr
-    found = json.loads(done.stdout)
+    return json.loads(done.stdout)
+
+
+def test_what_was_settled_is_seen_without_the_journal(tmp_path: Path) -> None:
+    found = run_on_ext4(tmp_path, "checkpoint_flow.py")
     assert (found["note"], found["after"]) == ("", "new")
     assert found["before"] == "", (
         "fsync alone was enough here: then checkpoint_journal() is not needed"
     )
+
+
+def test_each_write_of_the_environment_block_is_seen_without_the_journal(tmp_path: Path) -> None:
+    found = run_on_ext4(tmp_path, "environment_block_flow.py")
+    assert found == {"set": {"next_entry": "candidate"}, "forgotten": {}}

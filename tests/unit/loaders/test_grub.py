@@ -107,6 +107,14 @@ def test_a_default_that_grub_would_not_follow_is_told(tmp_path):
         Grub(node.host).make_default(OLD)
 
 
+def test_one_shot_that_the_menu_overrides_is_an_error(tmp_path):
+    """The block takes the one-shot, but a later line of the menu sets the default again."""
+    node = make_node(tmp_path)
+    node.write("/boot/grub/custom.cfg", "set default=0\n")
+    with pytest.raises(LoaderError, match=f"would boot «{SIMPLE}», not «{OLD}»"):
+        Grub(node.host).boot_once(OLD)
+
+
 @pytest.mark.parametrize("spoil", [Path.mkdir, lambda path: path.symlink_to("elsewhere")])
 def test_an_environment_that_is_no_file_is_not_written(tmp_path, spoil):
     node = make_node(tmp_path)

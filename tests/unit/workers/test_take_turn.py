@@ -345,6 +345,13 @@ def test_a_host_whose_loader_is_its_own_keeps_its_default(misled):
     assert default(misled) == SIMPLE
 
 
+@pytest.mark.parametrize("text", ["", 'mode = "obsrve"\n'], ids=["no mode", "misspelt"])
+def test_default_is_not_rewritten_while_the_mode_is_unknown(misled, capsys, text):
+    misled.write("/etc/trialboot/trialboot.toml", text)
+    keep(misled, store.read_trial(misled.host))
+    assert (default(misled), capsys.readouterr().out) == (SIMPLE, "")
+
+
 def test_a_loader_that_cannot_be_written_is_told(misled, capsys):
     trial = store.read_trial(misled.host)
     (misled.root / f"boot/trialboot/{trial.known_good.fingerprint}/vmlinuz").unlink()

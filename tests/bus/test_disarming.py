@@ -1,0 +1,59 @@
+"""A host that is disarmed while a decision is being performed gets no reboot and no one-shot."""
+
+from dataclasses import replace
+from typing import Final
+
+import pytest
+
+from tests.bus.conftest import BOOT, GOOD, NEW, OBSERVE, PIN, Machine, judgement, outlook, wait_for
+from trialboot.config import PATH
+from trialboot.core.trial.actions import Action, BootOnce, Keep, PinKnownGood
+from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.words import Outcome, Phase
+
+pytestmark = pytest.mark.bus
+
+ARMED: Final = Trial(
+    phase=Phase.ARMED,
+    known_good=GOOD.boot_set,
+    pinned=True,
+    candidate=NEW,
+    boot=BOOT,
+    running=GOOD,
+)
+
+
+def test_disarming_during_the_last_notifications_stops_the_reboot(machine: Machine) -> None:
+    """The notify worker's only run is the one just before the reboot; it changes the mode."""
+    machine.write("/etc/trialboot/notify.d/10-test", "#!/bin/sh\n")
+    (machine.root / "etc/trialboot/notify.d/10-test").chmod(0o755)
+    machine.remembers(Decision(trial=replace(ARMED, phase=Phase.TRIAL, running=NEW)))
+    machine.script(
+        snapshot=[outlook(NEW, NEW)],
+        verify=[judgement(Outcome.WORSE)],
+        notify=[{"files": {PATH: OBSERVE}}],
+    )
+    daemon = machine.start()
+    wait_for("the end of the rollback", lambda: machine.reboots() or not machine.state()["pinned"])
+    machine.rests()
+    assert "rebooting into the known-good" in machine.said[daemon.pid].read_text(), "too early"
+    assert machine.reboots() == []
+    assert machine.state()["mode"] == "observe"
+
+
+@pytest.mark.parametrize(
+    "action",
+    [Keep(NEW.boot_set, NEW.entry), PinKnownGood(GOOD.boot_set), BootOnce(NEW.entry)],
+    ids=lambda action: type(action).__name__,
+)
+def test_stored_pin_action_is_not_performed_in_observe_mode(
+    machine: Machine, action: Action
+) -> None:
+    """The host was disarmed while no daemon ran, and the last one had left this action undone."""
+    machine.remembers(Decision(trial=ARMED, todo=(action,)))
+    machine.configure(OBSERVE)
+    machine.script(snapshot=[outlook(GOOD, NEW)])
+    machine.runs()
+    wait_for("the loader to be given back", lambda: not machine.state()["pinned"])
+    stored = [start["decision"]["todo"] for start in machine.starts(PIN)]
+    assert {each["is"] for todo in stored for each in todo} - {"ForgetOnce", "Tell"} == {"Unpin"}
