@@ -223,6 +223,11 @@ _RELEASES: Final = (
         commit="2d4cdc1f278181c04f760bcce8eae76ce4bed27f",
         life=(_use_more, _bless, _hear, _survive_a_drill, _lose_sight, _condemn),
     ),
+    Release(
+        version="0.3.0",
+        commit="5eb7a6af1d3fd96f37cbb77e3f0d4b02c84c3db6",
+        life=(_use_more, _bless, _hear, _survive_a_drill, _lose_sight, _condemn),
+    ),
 )
 RELEASES: Final = MappingProxyType({release.version: release for release in _RELEASES})
 

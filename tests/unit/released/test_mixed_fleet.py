@@ -1,4 +1,4 @@
-"""Nodes of 0.2.0 and of today share one board: each reads what the other has written.
+"""Nodes of a release and of today share one board: each reads what the other has written.
 
 0.1.0 knows no board.
 """
@@ -35,9 +35,9 @@ print(json.dumps([list(board.unread), leave.answer, leave.why, entry_text(entry)
 """
 
 
-@pytest.fixture(scope="module")
-def older(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    release = RELEASES["0.2.0"]
+@pytest.fixture(scope="module", params=[version for version in RELEASES if version != "0.1.0"])
+def older(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    release = RELEASES[request.param]
     if why := release.why_missing():
         pytest.skip(why)
     root = tmp_path_factory.mktemp("older")
