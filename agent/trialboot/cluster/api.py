@@ -264,6 +264,11 @@ def table_of(value: object) -> Body:
     return value if isinstance(value, dict) else {}
 
 
+def tables_of(value: object) -> list[Body]:
+    """Return a part of an answer if it is a list of JSON objects; otherwise an empty list."""
+    return [table_of(item) for item in value] if isinstance(value, list) else []
+
+
 def tls_context(host: Host, kubeconfig: Kubeconfig) -> ssl.SSLContext:
     """Return a context that trusts only the cluster's authority, with the client certificate."""
     # Not create_default_context: with an empty authority it would trust those of the system.

@@ -8,7 +8,7 @@ events since the previous check. The API server remembers at least the last minu
 from collections.abc import Iterator, Mapping
 from typing import Any, Final, TypeAlias
 
-from trialboot.cluster.api import Api, table_of
+from trialboot.cluster.api import Api, table_of, tables_of
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterError, RefusedError
 from trialboot.core.timestamp import Timestamp
@@ -45,7 +45,7 @@ def look_at_pods(api: Api, node: str, before: PodsSeen | None, since: Timestamp)
     since = before.since if before else since
     path = f"/api/v1/pods?fieldSelector=spec.nodeName%3D{node}"
     listed = api.get(f"{path}&resourceVersion=0")
-    pods = _tables(listed.get("items"))
+    pods = tables_of(listed.get("items"))
     version = table_of(listed.get("metadata")).get("resourceVersion")
     if not isinstance(version, str):
         raise ClusterError("what answered under the API server's address sent no list of pods")
@@ -70,7 +70,7 @@ def _changed(api: Api, path: str) -> Iterator[_Table]:
 
 def is_evicted(pod: _Table, since: Timestamp) -> bool:
     """Return whether the pod was evicted through the API, as in a drain, at or after `since`."""
-    conditions = _tables(table_of(pod.get("status")).get("conditions"))
+    conditions = tables_of(table_of(pod.get("status")).get("conditions"))
     return any(
         condition.get("reason") == _EVICTION
         and str(condition.get("lastTransitionTime") or "") >= since
@@ -81,11 +81,7 @@ def is_evicted(pod: _Table, since: Timestamp) -> bool:
 def would_be_evicted(pod: _Table) -> bool:
     """Return whether a drain still has to evict the pod."""
     metadata = table_of(pod.get("metadata"))
-    owners = [owner.get("kind") for owner in _tables(metadata.get("ownerReferences"))]
+    owners = [owner.get("kind") for owner in tables_of(metadata.get("ownerReferences"))]
     is_fixed = "DaemonSet" in owners or _MIRROR in table_of(metadata.get("annotations"))
     is_over = table_of(pod.get("status")).get("phase") in {"Succeeded", "Failed"}
     return not (is_fixed or is_over or metadata.get("deletionTimestamp"))
-
-
-def _tables(value: object) -> list[_Table]:
-    return [table_of(item) for item in value] if isinstance(value, list) else []

@@ -56,6 +56,8 @@ class Judging:
         """The verification may have begun before the running boot set was known."""
         self._was_canceled = False
         """The last verification was stopped before it reached a verdict."""
+        self._was_cut_off = False
+        """The last attempt to reach the API server has failed."""
 
     def end(self, result: str) -> None:
         """Pass on the verdict of a verification, unless it must be repeated."""
@@ -86,6 +88,14 @@ class Judging:
         with suppress(AttributeError):  # the C library is not glibc
             # malloc holds on to freed memory (malloc_trim(3)), most of it left from startup.
             ctypes.CDLL(None).malloc_trim(0)
+
+    def follow_api_server(self, *, answered: bool) -> None:
+        """Verify again if the API server is back, and this boot was not sound without it."""
+        is_back, self._was_cut_off = answered and self._was_cut_off, not answered
+        verdict = self._runner.decision.trial.judged
+        if is_back and not self.is_running and verdict and verdict.outcome is not Outcome.SOUND:
+            journal.log("the API server answers again: this boot is judged once more")
+            self.verifications.request()
 
     def _read_judgement(self, result: str) -> Judgement | None:
         """Return the judgement, or an unsure one if there is none; None to verify again."""

@@ -193,7 +193,7 @@ class Daemon:
         actions = {
             SNAPSHOT: self._use_snapshot,
             VERIFY: self._judging.end,
-            NODE: self._runner.end_delivery,
+            NODE: self._end_delivery,
             NOTIFY: self._runner.notices.end,
             FLEET: self._fleet.end,
             REHEARSE: self._use_rehearsal,
@@ -207,6 +207,10 @@ class Daemon:
             journal.log(
                 f"a job of {service} has ended: the network is verified once it has settled"
             )
+
+    def _end_delivery(self, result: str) -> None:
+        self._runner.end_delivery(result)
+        self._judging.follow_api_server(answered=result == "done")
 
     def _use_snapshot(self, result: str) -> None:
         """Pass on what a snapshot has found: first what runs, then what would boot next."""

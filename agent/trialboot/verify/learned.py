@@ -6,7 +6,15 @@ from typing import Final
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement
-from trialboot.core.verify.contract import Amendments, Contract, cni_promise, learn, renewed
+from trialboot.core.verify.clusterview import ClusterView
+from trialboot.core.verify.contract import (
+    Amendments,
+    Contract,
+    cni_promise,
+    learn,
+    renewed,
+    with_node,
+)
 from trialboot.core.verify.facts import Cni, Observation
 from trialboot.core.verify.learning import has_pod_network, is_replaced, unlearned_of
 from trialboot.core.verify.proof import Proof
@@ -19,6 +27,7 @@ from trialboot.verify import proof as proving
 from trialboot.verify.amendments import read_amendments
 from trialboot.writers import store
 
+_NOT_READY: Final = "the cluster says that this node is not Ready"
 LOST: Final = (
     "what this node's network promises is lost, and there is no copy ({why}): no boot is found "
     "sound and nothing is learned, because a broken network would look healthy. End a trial with "
@@ -75,6 +84,7 @@ def learn_from(host: Host, judgement: Judgement, seen: Observation) -> Contract 
     if isinstance(kept, Unknown):
         return kept  # this boot was compared with nothing
     older = kept or ()
+    fresh = with_node(fresh, seen, older[0] if older else None)
     is_first = not older or is_of_another_cni(older[0], seen.cni, amendments)
     contract = fresh if is_first else renewed(older[0], fresh, amendments.pin)
     store.save(host, store.CONTRACTS, (contract, *older)[: store.CONTRACTS_KEPT])
@@ -82,7 +92,7 @@ def learn_from(host: Host, judgement: Judgement, seen: Observation) -> Contract 
 
 
 def _learned(host: Host, judgement: Judgement, seen: Observation) -> Contract | Unknown:
-    if why := _why_not_learn(host, judgement):
+    if why := _why_not_learn(host, judgement, seen):
         return Unknown(why)
     running, cni = kernel.read_kernel(host), cni_promise(seen.cni)
     if isinstance(running, Unknown):
@@ -102,15 +112,17 @@ def _learned(host: Host, judgement: Judgement, seen: Observation) -> Contract | 
     )
 
 
-def _why_not_learn(host: Host, judgement: Judgement) -> str:
+def _why_not_learn(host: Host, judgement: Judgement, seen: Observation) -> str:
     """Return why the verdict or the cluster rules out learning from this boot; otherwise ""."""
     if judgement.verdict.outcome is not Outcome.SOUND:
         return f"the verdict is {judgement.verdict.outcome}"
+    if isinstance(seen.cluster, ClusterView) and seen.cluster.is_of_this_boot:
+        return _NOT_READY if seen.cluster.unready else ""
     delivered = store.load_delivered(host)
     if isinstance(delivered, Unknown):
         return f"it is not known whether this node is Ready: {delivered.why}"
     is_unready = delivered is not None and delivered.ready is False
-    return "the cluster says that this node is not Ready" if is_unready else ""
+    return _NOT_READY if is_unready else ""
 
 
 def remember_unlearned(host: Host, learned: Contract | Unknown, seen: Observation) -> None:

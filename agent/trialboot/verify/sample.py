@@ -1,4 +1,4 @@
-"""Reads everything about the network that a verdict is made from, at one moment."""
+"""Reads what this host itself shows to a verdict, at one moment."""
 
 from dataclasses import replace
 
@@ -7,6 +7,7 @@ from trialboot.core.verify.facts import Network, Observation
 from trialboot.host.door import Host
 from trialboot.readers import ebpf, network, networksupport
 from trialboot.readers.cni.inventory import read_cni
+from trialboot.readers.hoststate import read_host_state
 
 
 def observe(host: Host) -> Observation:
@@ -15,6 +16,7 @@ def observe(host: Host) -> Observation:
         network=take_network(host),
         cni=read_cni(host),
         modules=networksupport.read_network_modules(host),
+        host=read_host_state(host),
     )
 
 

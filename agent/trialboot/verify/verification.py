@@ -1,4 +1,4 @@
-"""Verifies a boot: samples its network until there is a verdict."""
+"""Verifies a boot: samples the node until there is a verdict."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -7,19 +7,33 @@ from typing import Final
 from trialboot.config import Config, Verify
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import ApiServer, Unknown
+from trialboot.core.trial.aroundreboot import AHEAD
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.values import Decision, Trial, is_cut_off
 from trialboot.core.verify.checkname import CheckName
 from trialboot.core.verify.checks import compare, healthy_check, missing_modules
+from trialboot.core.verify.clusterchecks import as_waiting
+from trialboot.core.verify.clusterview import ClusterView
 from trialboot.core.verify.cni import REFUSAL
 from trialboot.core.verify.comparison import is_changed
 from trialboot.core.verify.contract import Amendments, Contract, cni_seen
 from trialboot.core.verify.earlier import BrokenPromise, failures_of
 from trialboot.core.verify.facts import BpfObjects, Observation, or_empty
-from trialboot.core.verify.judging import Patience, Sample, judge_samples, with_true_answers
+from trialboot.core.verify.judging import (
+    STANDING,
+    Patience,
+    Sample,
+    judge_samples,
+    with_true_answers,
+)
 from trialboot.core.verify.learning import has_pod_network
 from trialboot.core.verify.loadtest import Manifest, excuse_refusal, headroom_note
-from trialboot.core.verify.reach import cluster_check, excuse_waiting
+from trialboot.core.verify.reach import (
+    cluster_check,
+    excuse_waiting,
+    mark_elsewhere,
+    with_clear_losses,
+)
 from trialboot.core.verify.running import (
     agent_check,
     first_agents_check,
@@ -37,6 +51,7 @@ from trialboot.readers.cni.logs import read_splats
 from trialboot.readers.network import ask_gateways
 from trialboot.verify import loadtest
 from trialboot.verify.amendments import read_amendments
+from trialboot.verify.clusterpoll import ClusterPoller
 from trialboot.verify.learned import is_of_another_cni, newest_contract
 from trialboot.verify.sample import observe
 from trialboot.verify.slowchecks import SlowChecks
@@ -61,7 +76,9 @@ class Baseline:
     is_candidate: bool = False
     """A candidate runs. With a pod network but no contract, it cannot be judged."""
     asks_cluster: bool = False
-    """A candidate runs, and the API server has answered on an earlier boot."""
+    """The API server must answer in this boot: it did on an earlier one, and a trial is on."""
+    answered_before: bool = False
+    """The API server accepted the cordon for this trial, during the shutdown before it."""
     before: Verdict | None = None
     """The last verdict on this boot; None if there is none, or it is not known."""
 
@@ -79,17 +96,25 @@ def read_baseline(host: Host, config: Config) -> Baseline:
     contract, amendments = newest_contract(host), read_amendments(host)
     if not on_trial and is_of_another_cni(contract, read_cni(host), amendments):
         contract = None
+    # The API server knows this node if a delivery record exists, even an unreadable one.
+    delivered = store.load_delivered(host) if config.node.enabled else None
+    answered_before = isinstance(delivered, store.Delivered) and delivered.desired.reason == AHEAD
     return Baseline(
         contract=contract,
         amendments=amendments,
         on_trial=on_trial,
         is_candidate=is_candidate,
-        # The API server knows this node if a delivery record exists, even an unreadable one.
-        asks_cluster=(
-            config.node.enabled and is_candidate and store.load_delivered(host) is not None
-        ),
+        asks_cluster=delivered is not None and (is_candidate or _failed_cut_off(trial)),
+        answered_before=answered_before,
         before=trial.judged if trial.boot == host.boot_id() else None,
     )
+
+
+def _failed_cut_off(trial: Trial) -> bool:
+    """Return whether this boot is compared with a candidate that never reached the API server."""
+    failures = trial.condemned[-1:] if trial.phase is Phase.CONDEMNED else ()
+    comparisons = (getattr(failure, "comparison", None) for failure in failures)
+    return any(one and CheckName.CLUSTER in one.faults for one in comparisons)
 
 
 def verify(
@@ -103,7 +128,10 @@ def verify(
     verdict, seen = _sample_until_verdict(host, config, baseline, progress, look)
     contract = baseline.contract
     if isinstance(contract, Contract):
-        verdict = excuse_waiting(verdict, _api_server(host, baseline), contract, seen)
+        server = _api_server(host, baseline, seen)
+        verdict = excuse_waiting(verdict, server, contract, seen)
+        verdict = mark_elsewhere(verdict, server, contract, seen)
+    verdict = with_true_answers(verdict)
     if verdict.outcome is not Outcome.SOUND:
         gone = missing_modules(contract, seen.modules) if isinstance(contract, Contract) else ()
         modules = (f"module {name} was loaded and is not" for name in gone)
@@ -124,9 +152,9 @@ def _refused_programs(host: Host, verdict: Verdict) -> str:
     return manifest.seen if is_conclusive and isinstance(manifest, Manifest) else ""
 
 
-def _api_server(host: Host, baseline: Baseline) -> ApiServer | Unknown | None:
-    """Return whether the API server has answered in this boot; None if that does not count."""
-    if not baseline.asks_cluster:
+def _api_server(host: Host, baseline: Baseline, seen: Observation) -> ApiServer | Unknown | None:
+    """Return whether the API server has answered in this boot; None if that is no question."""
+    if not baseline.asks_cluster or isinstance(seen.cluster, ClusterView):
         return None
     return store.load(host, store.API_SERVER, ApiServer) or Unknown("nobody has asked it yet")
 
@@ -146,20 +174,24 @@ def _sample_until_verdict(
     known: set[str] = set()
     failures = failures_of(baseline.before)
     slow_checks = SlowChecks(host, config, baseline.before)
+    cluster = ClusterPoller(host, is_enabled=config.node.enabled, on_trial=baseline.on_trial)
+    was_ready = isinstance(baseline.contract, Contract) and bool(baseline.contract.node_ready)
+    checks: tuple[Check, ...] = ()
     while True:
         seen = look(host)
+        view = cluster.view(is_cluster_node=was_ready or has_pod_network(seen.cni), last=checks)
         at = host.monotonic() - began + credit  # the slow checks take none of the settling time
         links = {link.name for link in or_empty(seen.network.links)}
         # No link of the first sample is young: the node may have been up for long.
-        seen = replace(seen, young=frozenset(links - known if known else ()))
+        seen = replace(seen, cluster=view, young=frozenset(links - known if known else ()))
         known |= links
         checks, failures = checks_of(host, config, baseline, seen, failures)
-        checks += slow_checks.run_if_due(checks)
+        checks += with_clear_losses(slow_checks.run_if_due(as_waiting(checks)), as_waiting(checks))
         refusals = refusals_of_missing(checks, seen.cni)
         samples.append(Sample(at=at, checks=checks, refusals=refusals))
         verdict = judge_samples(samples, patience)
         if verdict is not None:
-            return with_true_answers(verdict), seen
+            return verdict, seen
         progress(f"{samples[-1].at:.0f} s of {patience.deadline:.0f} s: {_awaited(checks)}")
         samples = samples[-_samples_kept(config) :]
         ask_gateways(seen.network)
@@ -185,7 +217,8 @@ def patience_of(settings: Verify) -> Patience:
 
 
 def _samples_kept(config: Config) -> int:
-    return int(config.verify.settle_seconds / max(config.verify.interval_seconds, 0.1)) + 2
+    seconds = max(config.verify.settle_seconds, STANDING)
+    return int(seconds / max(config.verify.interval_seconds, 0.1)) + 2
 
 
 def checks_of(
@@ -202,7 +235,8 @@ def checks_of(
     contract, load = baseline.contract, loadtest.judge(host)
     running = _running_checks(host, config)
     if baseline.asks_cluster:
-        running = (cluster_check(_api_server(host, baseline)), *running)
+        server = _api_server(host, baseline, seen)
+        running = (cluster_check(server, answered_before=baseline.answered_before), *running)
     if not isinstance(contract, Contract):
         # There is nothing to compare with, but an agent that has run in this boot must stay up.
         agents = agent_check(cni_seen(seen.cni), seen.cni)

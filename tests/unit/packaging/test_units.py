@@ -41,6 +41,7 @@ EXPOSURE = {
     "trialboot-fleet.service": 21,  # as node
     "trialboot-node.service": 21,
     "trialboot-ask.service": 21,  # as node
+    "trialboot-view-cluster.service": 21,  # as node
     "trialboot-notify.service": 20,
     "trialboot-operator-checks.service": 22,
     "trialboot-pin.service": 22,

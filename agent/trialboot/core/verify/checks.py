@@ -1,4 +1,4 @@
-"""Compares one sample of the network with the contract, and decides what fails.
+"""Compares one sample of the node with the contract, and decides what fails.
 
 Places and roles count, not mechanisms. Pods are judged by the share of those present that have a
 program. All of the node's own routes must be present, but only some of the routes to other nodes.
@@ -15,6 +15,7 @@ from typing import Final
 from trialboot.core.facts import Unknown
 from trialboot.core.verify import reach, routing
 from trialboot.core.verify.checkname import CheckName
+from trialboot.core.verify.clusterchecks import cluster_checks, with_implied_readiness
 from trialboot.core.verify.comparison import (
     CHANGED,
     Case,
@@ -31,7 +32,7 @@ from trialboot.core.verify.facts import Network, Observation, or_empty
 from trialboot.core.verify.network_summary import summary_of
 from trialboot.core.verify.promises import MacOrigins, NodeLink, PodPorts, PromisedSysctl
 from trialboot.core.verify.running import agent_check
-from trialboot.core.verify.verdict import NOT_TRIED, Check, Finding, check_of
+from trialboot.core.verify.verdict import NOT_TRIED, UNPROMISED, Check, Finding, check_of
 
 _FORWARDING: Final = ("net.ipv4.ip_forward", "net.ipv?.conf.*.forwarding")
 _BRIDGED: Final = "net.bridge.bridge-nf-call-*"
@@ -54,7 +55,7 @@ def compare(
     result for the previous sample.
     """
     case = case_of(
-        contract,
+        with_implied_readiness(contract, seen.cluster) if on_trial else contract,
         seen.network,
         amendments,
         young=seen.young,
@@ -65,7 +66,8 @@ def compare(
     agents = agent_check(case.contract.cni, seen.cni, amendments.pin)
     checks = (*network_checks(case), agents)
     failures = follow(failures, checks, case, seen.cni)
-    return keep_undecided(checks, failures), failures
+    work = cluster_checks(case.contract, seen.cluster, on_trial=on_trial, pinned=case.pinned)
+    return (*keep_undecided(checks, failures), *work), failures
 
 
 def network_checks(case: Case) -> tuple[Check, ...]:
@@ -89,7 +91,7 @@ def _with_untried(check: Check, case: Case) -> Check:
     # A gateway that was silent before promises nothing.
     promises = [promise for promise in learned if getattr(promise, "answers", True)]
     if not promises:
-        return replace(check, idle="the contract promises nothing of the kind")
+        return replace(check, idle=UNPROMISED)
     if any(is_left(promise, case) for promise in promises):
         return check
     why = "nothing is there now of what the contract promises"
@@ -128,7 +130,11 @@ def _links(case: Case) -> Check:
     notes += [f"new link {link.name} ({link.kind or 'device'})" for link in new]
     changed, excused = judge_missing(case, [*_foreign_macs(case), *_off_their_bridge(case)])
     notes += _address_notes(case)
-    return check_of(CheckName.LINKS, [*failed, *changed], [*notes, *excused])
+    # All else follows from a dead uplink, and no agent or pod will bring it back.
+    uplinks = {link.subject for link in case.contract.links if link.name in case.default_links}
+    failed.sort(key=lambda finding: finding.subject not in uplinks)
+    check = check_of(CheckName.LINKS, [*failed, *changed], [*notes, *excused])
+    return replace(check, clear=tuple(one for one in check.broken if one in uplinks))
 
 
 def _off_their_bridge(case: Case) -> Iterator[tuple[PodPorts, str, str]]:

@@ -1,4 +1,4 @@
-"""Learns, renews and amends the contract: what this node's network promises while healthy.
+"""Learns, renews and amends the contract: what this node promises while it is healthy.
 
 The operator's amendments are lines as `trialboot contract` prints them, or fnmatch patterns of
 such lines. `pin` lists what must stay even if the CNI changed, `ignore` what may disappear, and
@@ -14,7 +14,32 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.verify.checkname import CheckName
-from trialboot.core.verify.facts import INET, INET6, Cni, CniConfiguration, Network, or_empty
+from trialboot.core.verify.clusterpromises import (
+    NodeReady,
+    Resource,
+    RunningPods,
+    Workload,
+    cluster_promises,
+)
+from trialboot.core.verify.facts import (
+    INET,
+    INET6,
+    Cni,
+    CniConfiguration,
+    Network,
+    Observation,
+    or_empty,
+)
+from trialboot.core.verify.hostpromises import (
+    DeviceDriver,
+    HostMount,
+    KernelHealth,
+    RaidMembers,
+    devices_of,
+    kernel_health_of,
+    mounts_of,
+    raids_of,
+)
 from trialboot.core.verify.network_summary import NetworkSummary, summary_of
 from trialboot.core.verify.promises import (
     LinkGateway,
@@ -55,6 +80,9 @@ class CniPromise:
     """Each agent and its image, if the container runtime shows it."""
     pods: tuple[tuple[str, str], ...] = ()
     """Each agent and the UID of its pod. A rollout creates a new pod."""
+    refusals: tuple[tuple[str, str], ...] | None = None
+    """Each agent and a kind of refusal that it logged although the boot was sound. None in the
+    contracts of releases that did not record them."""
 
 
 NO_CNI: Final = CniPromise()
@@ -96,6 +124,14 @@ class Contract:
     gateways: tuple[LinkGateway, ...] = ()
     addresses: tuple[str, ...] = ()
     """The node's own addresses. A change only produces a note."""
+    node_ready: tuple[NodeReady, ...] = ()
+    workloads: tuple[Workload, ...] = ()
+    running_pods: tuple[RunningPods, ...] = ()
+    resources: tuple[Resource, ...] = ()
+    devices: tuple[DeviceDriver, ...] = ()
+    mounts: tuple[HostMount, ...] = ()
+    raids: tuple[RaidMembers, ...] = ()
+    kernel_health: tuple[KernelHealth, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -148,6 +184,22 @@ def learn(
 _PART_LABELS: Final = {"roles": "eBPF attachments", "pods": "links"}
 
 
+def with_node(fresh: Contract, seen: Observation, old: Contract | None) -> Contract:
+    """Return the contract with what the node promises beyond its network.
+
+    A part that cannot be read, as while the API server is away, keeps its lines from `old`.
+    """
+    parts: dict[str, Any] = {
+        **cluster_promises(seen.cluster),
+        "devices": devices_of(seen.host),
+        "mounts": mounts_of(seen.host),
+        "raids": raids_of(seen.host),
+        "kernel_health": kernel_health_of(seen.host),
+    }
+    parts |= {name: getattr(old, name, ()) for name in parts if isinstance(parts[name], Unknown)}
+    return replace(fresh, **parts)
+
+
 def cni_promise(cni: Cni) -> CniPromise | Unknown:
     """Return which CNI runs; Unknown while an agent is too young for a contract to be learned.
 
@@ -158,7 +210,8 @@ def cni_promise(cni: Cni) -> CniPromise | Unknown:
     fresh = {agent.name for agent in cni.agents if agent.age < STABLE_SECONDS}
     if fresh:
         minutes = f"{STABLE_SECONDS / 60:.0f} minutes"
-        return Unknown(f"{', '.join(sorted(fresh))} has run for less than {minutes}")
+        verb = "has" if len(fresh) == 1 else "have"
+        return Unknown(f"{', '.join(sorted(fresh))} {verb} run for less than {minutes}")
     return cni_seen(cni)
 
 
@@ -169,6 +222,7 @@ def cni_seen(cni: Cni) -> CniPromise:
         agents=tuple(sorted({agent.name for agent in agents})),
         images=tuple(sorted({(agent.name, agent.image) for agent in agents if agent.image})),
         pods=tuple(sorted({(agent.name, agent.pod) for agent in agents if agent.pod})),
+        refusals=tuple(sorted({(a.name, one.kind) for a in agents for one in a.streaks})),
     )
     if not isinstance(cni.configuration, CniConfiguration):
         return promise
@@ -205,7 +259,7 @@ def _merged(first: Iterable[Any], second: Iterable[Any]) -> tuple[Any, ...]:
 def promises_of(contract: Contract | NetworkSummary) -> Iterator[Promise]:
     """Yield every promise that has a line, in the order in which they are printed."""
     for part in _PARTS:
-        yield from or_empty(getattr(contract, part))
+        yield from or_empty(getattr(contract, part, ()))
 
 
 def lines_of(contract: Contract) -> tuple[tuple[str, str], ...]:

@@ -1,10 +1,13 @@
 """Defines the facts that a verdict is made from: the network, and the CNI that sets it up."""
 
-from typing import Final, TypeVar
+from typing import ClassVar, Final, TypeVar
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import ProgramSize, Unknown
 from trialboot.core.language import Word
+from trialboot.core.verify.clusterview import ClusterView
+from trialboot.core.verify.hostfacts import HostState
+from trialboot.core.verify.refusals import RefusalStreak
 
 _T = TypeVar("_T")
 
@@ -14,6 +17,7 @@ MAIN: Final = 254
 """The table that most routes are in."""
 _NO_NEIGHBOURS: Final = Unknown("neighbours were not read")
 _NO_SYSCTLS: Final = Unknown("sysctls were not read")
+_NO_HOST: Final = HostState()
 _NO_PODS: Final = Unknown("pods were not counted")
 
 
@@ -221,6 +225,8 @@ class CniConfiguration:
 class Agent:
     """One process of a CNI, or kube-proxy, as this host shows it."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"streaks"})
+
     name: str
     """/proc/PID/comm."""
     age: float
@@ -230,9 +236,11 @@ class Agent:
     image: str
     """The image with its digest; empty if the container runtime does not show it."""
     refusals: tuple[str, ...] = ()
-    """Lines of its log in this boot that report a refusal by the kernel, the newest first."""
+    """Quotes of the kernel's refusals from its log of this boot: decisive, then newest, first."""
     pod: str = ""
     """The UID of its pod, as the kubelet writes it; empty if it has none, or none is known."""
+    streaks: tuple[RefusalStreak, ...] = ()
+    """When, and for how long, it last logged each decisive refusal in this boot."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -256,3 +264,6 @@ class Observation:
     """The names of the loaded modules that belong to networks."""
     young: frozenset[str] = frozenset()
     """Links that are new in this sample. The CNI may still be configuring them."""
+    cluster: ClusterView | Unknown | None = None
+    """What the API server reports about this node; None if it is not asked."""
+    host: HostState = _NO_HOST

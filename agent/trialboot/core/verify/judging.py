@@ -5,6 +5,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.dataclass import dataclass
+from trialboot.core.verify.checkname import CheckName
 from trialboot.core.verify.verdict import (
     NOT_TRIED,
     Check,
@@ -17,6 +18,12 @@ from trialboot.core.words import Outcome
 
 OVERTIME: Final = 150.0
 """Extra seconds after the deadline for what may still recover, such as a just-restarted agent."""
+STANDING: Final = 120.0
+"""Seconds after which a failure with a clear cause counts. Links and Services come up sooner."""
+_CAUSES: Final = (CheckName.DEVICES, CheckName.MOUNTS, CheckName.RAIDS, CheckName.CLUSTER)
+"""Checks whose failure explains those of other checks."""
+_SYMPTOMS: Final = (CheckName.NODE, CheckName.WORKLOADS, CheckName.RESOURCES)
+"""Checks whose failure is explained by that of any other check."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -45,17 +52,15 @@ def judge_samples(samples: Sequence[Sample], patience: Patience) -> Verdict | No
     """Return the verdict from the samples so far, oldest first; None while more are needed.
 
     Sound needs passing samples that did not change for `settle` seconds. Worse needs a conclusive
-    failure, a refused program that was missing for `settle` seconds, or, at the deadline,
-    something that was broken for that long. It is not a fault if something that a check waited for
-    has not appeared by then. A check that may recover gets `OVERTIME`. Anything else at the
-    deadline is unsure.
+    failure, a refused program that was missing for `settle` seconds, a failure with a clear cause
+    that has stood for `STANDING` seconds, or, at the deadline, something that was broken for
+    `settle` seconds. It is not a fault if something that a check waited for has not appeared by
+    then. A check that may recover gets `OVERTIME`. Anything else at the deadline is unsure.
     """
     latest = samples[-1]
     if latest.at < patience.minimum_settle:
         return None
-    if any(check.answer is CheckAnswer.FAIL and check.conclusive for check in latest.checks):
-        return _worse(latest)
-    if _lasts(samples, patience, lambda sample: bool(sample.refusals)):
+    if _is_beyond_doubt(samples, patience):
         return _worse(latest)
     if _has_settled(samples, patience):
         return _sound(latest)
@@ -66,12 +71,30 @@ def judge_samples(samples: Sequence[Sample], patience: Patience) -> Verdict | No
     return None if overtime and verdict.outcome is not Outcome.SOUND else verdict
 
 
-def _lasts(samples: Sequence[Sample], patience: Patience, holds: Callable[[Sample], bool]) -> bool:
-    """Return whether something holds for all samples of the last `settle` seconds."""
+def _is_beyond_doubt(samples: Sequence[Sample], patience: Patience) -> bool:
+    """Return whether a failure is certain enough not to wait for the deadline."""
+    latest = samples[-1]
+    return (
+        any(check.answer is CheckAnswer.FAIL and check.conclusive for check in latest.checks)
+        or _lasts(samples, patience.settle, lambda sample: bool(sample.refusals))
+        or any(_has_stood(samples, subject, patience) for subject in _clear(latest))
+    )
+
+
+def _has_stood(samples: Sequence[Sample], subject: str, patience: Patience) -> bool:
+    return _lasts(samples, max(STANDING, patience.settle), lambda one: subject in _clear(one))
+
+
+def _clear(sample: Sample) -> set[str]:
+    return {subject for check in sample.checks for subject in check.clear}
+
+
+def _lasts(samples: Sequence[Sample], seconds: float, holds: Callable[[Sample], bool]) -> bool:
+    """Return whether something holds for all samples of the last `seconds`."""
     for sample in reversed(samples):
         if not holds(sample):
             return False
-        if samples[-1].at - sample.at >= patience.settle:
+        if samples[-1].at - sample.at >= seconds:
             return True
     return False
 
@@ -88,7 +111,7 @@ def _has_settled(samples: Sequence[Sample], patience: Patience) -> bool:
     states = {check.name: check.state for check in latest}
     return _lasts(
         samples,
-        patience,
+        patience.settle,
         lambda sample: (
             all(map(_is_well, sample.checks))
             and {check.name: check.state for check in sample.checks} == states
@@ -165,12 +188,22 @@ def _sound(sample: Sample) -> Verdict:
 
 def _worse(sample: Sample) -> Verdict:
     failed = [check for check in sample.checks if check.answer is CheckAnswer.FAIL]
-    failed.sort(key=lambda check: not check.conclusive)  # what explains the rest comes first
+    failed.sort(key=_causes_first)
     reasons = (reason for check in failed for reason in check.reasons)
     return Verdict(
         outcome=Outcome.WORSE,
         reasons=tuple(dict.fromkeys((*sample.refusals, *reasons))),
         checks=sample.checks,
+    )
+
+
+def _causes_first(check: Check) -> tuple[bool, ...]:
+    """Return the key that sorts a failure before those which it explains."""
+    return (
+        not check.conclusive,
+        check.name in _SYMPTOMS,
+        not check.clear,
+        check.name not in _CAUSES,
     )
 
 
@@ -197,7 +230,7 @@ def with_true_answers(verdict: Verdict) -> Verdict:
 
 def _answered(check: Check) -> Check:
     """Return the check with `no_verdict` instead of `pass` if it was idle or incomplete."""
-    cleared = replace(check, idle="", untried=())
+    cleared = replace(check, idle="", untried=(), clear=())
     if check.answer is not CheckAnswer.PASS or not (check.idle or check.untried):
         return cleared
     if check.untried:

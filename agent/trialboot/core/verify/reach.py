@@ -1,10 +1,11 @@
 """Checks whether anything answers in this boot: the default gateway, and the API server.
 
 A silent gateway is the node's own fault if it answered before. A silent API server may be down
-itself, so such a boot is not blessed, but it is not rolled back for that alone.
+itself. If it answered just before the reboot, the node goes back and compares (ADR 23); otherwise
+the boot is neither blessed nor rolled back for that alone.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
@@ -14,7 +15,7 @@ from trialboot.core.verify.comparison import Case, case_of
 from trialboot.core.verify.contract import Contract
 from trialboot.core.verify.facts import Observation, or_empty
 from trialboot.core.verify.pings import OTHER_NODES
-from trialboot.core.verify.verdict import Check, Finding, Verdict, broken_by, check_of
+from trialboot.core.verify.verdict import Check, CheckAnswer, Finding, Verdict, broken_by, check_of
 from trialboot.core.words import Outcome
 
 _NODE_LINK_KINDS: Final = frozenset({"", "bond", "team", "vlan", "macvlan", "ipvlan"})
@@ -41,13 +42,19 @@ def gateways(case: Case) -> Check:
     return check_of(CheckName.GATEWAY, failed)
 
 
-def cluster_check(server: ApiServer | Unknown | None) -> Check:
-    """Check that the API server has answered in this boot; `server` is None if it is not asked."""
+def cluster_check(server: ApiServer | Unknown | None, *, answered_before: bool = False) -> Check:
+    """Check that the API server has answered in this boot; `server` is None if it is not asked.
+
+    `answered_before` means that it answered during the shutdown for this trial.
+    """
     if isinstance(server, Unknown):
         why = f"it is not known whether the API server has answered in this boot: {server.why}"
         return check_of(CheckName.CLUSTER, undecided=[why])
     if server is None or server.answered:
         return check_of(CheckName.CLUSTER)
+    if answered_before:
+        words = f"{_silence(server)}, it did just before the reboot"
+        return check_of(CheckName.CLUSTER, [Finding(CheckName.CLUSTER, words)])
     return check_of(CheckName.CLUSTER, undecided=[_silence(server)])
 
 
@@ -68,12 +75,49 @@ def excuse_waiting(
         return verdict
     if server.answered or server.is_own:
         return verdict
-    refused = any(agent.refusals for agent in or_empty(seen.cni.agents))
-    made = _made_by_agents(case_of(contract, seen.network).contract)  # devices may have new names
-    if refused or not broken_by(verdict.checks) <= {*made, *OTHER_NODES}:
+    if not broken_by(verdict.checks) <= _waiting_for_cluster(contract, seen):
         return verdict
     why = f"{_silence(server)}; what is missing may wait for it"
     return replace(verdict, outcome=Outcome.UNSURE, reasons=(why, *verdict.reasons))
+
+
+def mark_elsewhere(
+    verdict: Verdict, server: ApiServer | Unknown | None, contract: Contract, seen: Observation
+) -> Verdict:
+    """Mark a worse verdict if all that is broken may have its cause outside this node."""
+    if verdict.outcome is not Outcome.WORSE:
+        return verdict
+    remote = (mount for mount in contract.mounts if mount.is_remote)
+    outside = {one.subject for one in (*contract.workloads, *contract.resources, *remote)}
+    if isinstance(server, ApiServer) and not server.answered:
+        outside |= {CheckName.CLUSTER, *_waiting_for_cluster(contract, seen)}
+    clear = {subject for check in verdict.checks for subject in check.clear}
+    here = [one for one in broken_by(verdict.checks) - outside if not may_lie_elsewhere(one)]
+    return replace(verdict, elsewhere=not here and not clear)
+
+
+def with_clear_losses(slow: Sequence[Check], others: Sequence[Check]) -> tuple[Check, ...]:
+    """Return the slow checks, with lost packets marked as clear if nothing else explains them."""
+    is_in_place = all(check.answer is CheckAnswer.PASS or check.waits for check in others)
+    return tuple(
+        replace(check, clear=tuple(one for one in check.broken if not may_lie_elsewhere(one)))
+        if is_in_place and check.name == CheckName.PROOF and check.answer is CheckAnswer.FAIL
+        else check
+        for check in slow
+    )
+
+
+def may_lie_elsewhere(subject: str) -> bool:
+    """Return whether a kind of packets may go unanswered because other nodes are down."""
+    return subject in OTHER_NODES
+
+
+def _waiting_for_cluster(contract: Contract, seen: Observation) -> set[str]:
+    """Return the subjects that may be broken only because the control plane is away."""
+    if any(agent.refusals for agent in or_empty(seen.cni.agents)):
+        return set()
+    renamed = case_of(contract, seen.network).contract  # devices may have new names
+    return {*_made_by_agents(renamed), *OTHER_NODES}
 
 
 def _made_by_agents(contract: Contract) -> Iterator[str]:

@@ -13,6 +13,8 @@ MAX_REASONS: Final = 12
 """The maximum number of sentences shown for one check; the rest are only counted."""
 NOT_TRIED: Final = "not tried: "
 """The prefix of a reason that does not count against the boot."""
+UNPROMISED: Final = "the contract promises nothing of the kind"
+"""Why a check of the contract is idle."""
 
 
 class CheckAnswer(Word):
@@ -32,7 +34,7 @@ class Check:
     """
 
     STORED_KEYS: ClassVar[dict[str, str]] = {"conclusive": "proof", "may_recover": "mends"}
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"idle", "untried"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"idle", "untried", "clear"})
 
     name: str
     """A `CheckName`, or the name of a check from another release."""
@@ -55,6 +57,8 @@ class Check:
     """Why there was nothing to check: the check is off, or this node has nothing of the kind."""
     untried: tuple[str, ...] = ()
     """What should have been checked, but could not be tried."""
+    clear: tuple[str, ...] = ()
+    """The broken subjects whose cause is clear, so that waiting for long would not help."""
 
 
 def is_idle(check: Check) -> bool:
@@ -114,6 +118,8 @@ def first_reasons(words: Sequence[str], of: str) -> tuple[str, ...]:
 class Verdict:
     """The judgement of one boot."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"elsewhere"})
+
     outcome: Outcome
     reasons: tuple[str, ...]
     checks: tuple[Check, ...] = ()
@@ -124,3 +130,5 @@ class Verdict:
     """The programs that took the verifier the most instructions, the largest first."""
     refused_programs: str = ""
     """`Manifest.seen` of the CNI's programs, if this kernel refuses one and that is conclusive."""
+    elsewhere: bool = False
+    """It is worse, but all that is broken may have its cause outside this node."""

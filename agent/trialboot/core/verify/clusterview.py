@@ -1,0 +1,80 @@
+"""Defines what the API server reports about this node: its state, its pods, and two Services."""
+
+from trialboot.core.dataclass import dataclass
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, order=True)
+class Backend:
+    """One ready endpoint of a Service."""
+
+    address: str
+    node: str = ""
+    """The node that it runs on; empty if the cluster does not say, as for the API server."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Service:
+    """The cluster address of a Service, and its ready endpoints."""
+
+    name: str = ""
+    address: str
+    port: int
+    backends: tuple[Backend, ...] = ()
+    version: str = ""
+    """The UID of its Endpoints. It changes when the Service is created again."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PodContainer:
+    """One container of a pod, as the kubelet reports it and as this host shows it."""
+
+    name: str
+    identity: str = ""
+    """The runtime's id of its last run; empty if it has had none."""
+    is_lasting: bool = True
+    """False for an init container, which may end."""
+    trouble: str = ""
+    """The kubelet's reason why it does not run, such as `CrashLoopBackOff`."""
+    last_end: str = ""
+    """The kubelet's reason why its last run ended, such as `StartError`."""
+    message: str = ""
+    age: float | None = None
+    """Seconds since its process started; None if this host has no process with its id.
+
+    After a reboot the API server keeps the earlier boot's status until the kubelet replaces it, so
+    only the process shows that a container runs in this boot.
+    """
+    restarts: int = 0
+    """Restarts in this boot."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodePod:
+    """One pod that is bound to this node, and is neither complete nor being deleted."""
+
+    uid: str
+    """The kubelet's UID: for a static pod the hash of its file."""
+    name: str
+    """`NAMESPACE/NAME`."""
+    workload: str = ""
+    """`daemonset NAMESPACE/NAME` or `static NAMESPACE/NAME`; empty for all other pods."""
+    revision: str = ""
+    """A hash of its template and its images."""
+    is_ready: bool = False
+    in_host_network: bool = False
+    containers: tuple[PodContainer, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ClusterView:
+    """The result of one poll of the API server."""
+
+    is_of_this_boot: bool
+    """The kubelet has reported in this boot. Until then the rest is empty, except `unready`."""
+    unready: str = ""
+    """Why the Node is not Ready; empty if it is."""
+    resources: tuple[tuple[str, int], ...] = ()
+    """Each allocatable extended resource, with its amount."""
+    pods: tuple[NodePod, ...] = ()
+    api_service: Service | None = None
+    dns_service: Service | None = None

@@ -1,0 +1,49 @@
+"""Reads for how long the containers of pods have run, and how often they were restarted."""
+
+from dataclasses import replace
+
+from trialboot.core.errors import HostError
+from trialboot.core.facts import Unknown
+from trialboot.core.verify.clusterview import ClusterView, NodePod, PodContainer
+from trialboot.host.door import Host
+from trialboot.host.processes import matching
+from trialboot.readers.cni import pods
+from trialboot.readers.cni.containers import read_place
+
+
+def with_runs(host: Host, view: ClusterView) -> ClusterView | Unknown:
+    """Return the view with the age and the restarts that this host shows of each container."""
+    if not view.pods:
+        return view
+    try:
+        ages, boot = _read_ages(host), pods.read_this_boot(host)
+    except HostError as error:
+        return Unknown(f"containers: {error}")
+    logged = pods.read_pods(host)
+
+    def complete(pod: NodePod, container: PodContainer) -> PodContainer:
+        restarts = None
+        if pod.uid in logged and container.name in pods.read_containers(logged[pod.uid]):
+            logs = pods.read_logs(logged[pod.uid], container.name, boot)
+            starts = pods.read_starts(host, logged[pod.uid], container.name, boot)
+            restarts = pods.count_restarts(logs, starts)
+        return replace(container, age=ages.get(container.identity), restarts=restarts or 0)
+
+    completed = (
+        replace(pod, containers=tuple(complete(pod, one) for one in pod.containers))
+        for pod in view.pods
+    )
+    return replace(view, pods=tuple(completed))
+
+
+def _read_ages(host: Host) -> dict[str, float]:
+    """Return the age of each container's oldest process, by the container's id."""
+    containers: dict[int, str] = {}
+
+    def is_in_container(pid: int) -> bool:
+        place = read_place(host, pid)
+        containers[pid] = place.container if place else ""
+        return bool(containers[pid])
+
+    youngest_first = sorted(matching(host, is_in_container), key=lambda process: process.age)
+    return {containers[process.pid]: process.age for process in youngest_first}
