@@ -38,7 +38,8 @@ _UNIT_FOLDERS: Final = (
 _ENABLING_FOLDERS: Final = _UNIT_FOLDERS[:2]
 _OCTAL: Final = regex(r"\\([0-3][0-7]{2})")
 _MDADM_FILES: Final = ("mdadm.conf", "mdadm/mdadm.conf")
-_ARRAY_UUID: Final = regex(r"^[^#\n]*\bUUID=[\"']?([0-9a-f:.-]+)", re.IGNORECASE | re.MULTILINE)
+_ARRAY_UUID: Final = regex(r"^[^#<\n]*\bUUID=[\"']?([0-9a-f:.-]+)", re.IGNORECASE | re.MULTILINE)
+"""The UUID of a line that is neither a comment nor that of an array to `<ignore>`."""
 _UUID_DIGITS: Final = 32
 _ATTACHED_DISKS: Final = ("loop", "nbd", "rbd", "drbd", "ublk")
 
@@ -125,17 +126,21 @@ def _is_from_pod(host: Host, module: Path) -> bool:
         return False
     release = _text(host.path("/proc/sys/kernel/osrelease"))
     index = _text(host.path(f"{MODULES}/{release}/modules.dep"))
-    return not has_added_module(index, module.resolve().name)
+    return not has_module_file(index, module.resolve().name)
 
 
-def has_added_module(index: str, module: str) -> bool:
-    """Return whether modules.dep lists a file of this module that the kernel did not bring.
+def has_module_file(index: str, module: str) -> bool:
+    """Return whether modules.dep lists a file of this module.
 
-    The file's name may have a suffix: Debian installs `nvidia` as `nvidia-current.ko`.
+    Outside the kernel's own folder its name may have a suffix: Debian installs `nvidia` as
+    `updates/dkms/nvidia-current.ko`.
     """
-    paths = (line.partition(":")[0] for line in index.splitlines())
-    files = (path.rpartition("/")[2] for path in paths if not path.startswith("kernel/"))
-    return any(file.replace("-", "_").startswith((f"{module}.", f"{module}_")) for file in files)
+    for line in index.replace("-", "_").splitlines():
+        path = line.partition(":")[0]
+        name = path.rpartition("/")[2].partition(".")[0]
+        if name == module or (name.startswith(f"{module}_") and not path.startswith("kernel/")):
+            return True
+    return False
 
 
 # --- mounts -------------------------------------------------------------------------------------

@@ -240,7 +240,7 @@ KERNEL_FAULTS: Final = (
 KERNEL_WARNINGS: Final = (
     KernelEvent("warning", 9, ("warn_count",)),
     KernelEvent("machine check", 4),
-    KernelEvent("stall of RCU", None, ("rcu_stall_count",)),
+    KernelEvent("RCU stall", None, ("rcu_stall_count",)),
 )
 """Healthy kernels have these too, or the hardware is the cause: they are never promised."""
 
