@@ -5,6 +5,7 @@ and the next contract no longer has the line. A line that the operator pinned al
 """
 
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
 from enum import Enum, auto
 from functools import partial
 from typing import Final, NamedTuple, TypeVar
@@ -25,19 +26,22 @@ from trialboot.core.verify.hostpromises import (
     pool_of,
 )
 from trialboot.core.verify.promises import Promise
-from trialboot.core.verify.verdict import Check, Finding, check_of
+from trialboot.core.verify.verdict import UNPROMISED, Check, Finding, check_of
 
 _P = TypeVar("_P", bound=Promise)
-_NO_PROMISE: Final = "the contract promises nothing of the kind"
-_NO_SUBSTITUTE: Final = frozenset({"nouveau", "nova_core", "NovaCore"})
-"""Drivers that take a card if `nvidia` is missing, and that its programs cannot use."""
+_NO_SUBSTITUTE: Final = "nouveau"
+"""It takes a card if `nvidia` is missing, but programs for that driver cannot use it."""
+_SLOW_DEVICES: Final = ("gpu", "accelerator")
+"""Kinds of devices whose driver a service or a pod may load minutes after the boot."""
 
 
 class _Weight(Enum):
     """What a difference means for a trial."""
 
     LOST = auto()
-    """The boot has failed."""
+    """The boot has failed, and waiting for long would not help."""
+    MISSING = auto()
+    """The boot has failed, unless it appears by the deadline: a file system check takes time."""
     AWAITED = auto()
     """It depends on a pod or a server: the trial waits for it, but never fails by it."""
     EXCUSED = auto()
@@ -75,20 +79,22 @@ def _check(
     pinned: tuple[str, ...],
 ) -> Check:
     if not promises:
-        return check_of(name, idle=_NO_PROMISE)
+        return check_of(name, idle=UNPROMISED)
     differences = compare(promises, state)
     if isinstance(differences, Unknown):
         return check_of(name, undecided=[f"{name}: {differences.why}"])
-    failed, awaited, notes = [], [], []
+    failed, awaited, notes, clear = [], [], [], []
     for promise, weight, words in differences:
         is_pinned = weight is not _Weight.HARMLESS and is_named(promise, pinned)
-        if is_pinned or (on_trial and weight is _Weight.LOST):
+        if is_pinned or (on_trial and weight in {_Weight.LOST, _Weight.MISSING}):
             failed.append(Finding(promise.subject, words))
+            if weight is _Weight.LOST:
+                clear.append(promise.subject)
         elif on_trial and weight is _Weight.AWAITED:
             awaited.append(words)
         else:
             notes.append(words)
-    return check_of(name, failed, notes, awaited, waits=True)
+    return replace(check_of(name, failed, notes, awaited, waits=True), clear=tuple(clear))
 
 
 # --- devices ------------------------------------------------------------------------------------
@@ -103,7 +109,7 @@ def _device_differences(
     present, differences = by_model(state.devices), []
     for promised in promises:
         devices, had = present.get(promised.model, []), " or ".join(promised.drivers)
-        useless = {"", *(_NO_SUBSTITUTE if "nvidia" in promised.drivers else ())}
+        useless = {"", _NO_SUBSTITUTE} if "nvidia" in promised.drivers else {""}
         without = [device for device in devices if device.driver in useless]
         working = [device.driver for device in devices if device.driver not in useless]
         name = f"device {promised.model}"
@@ -111,7 +117,7 @@ def _device_differences(
             places = ", ".join(device.address for device in without)
             now = " or ".join(sorted({device.driver or "no driver" for device in without}))
             words = f"{name} at {places} has {now}, had {had}"
-            weight = _Weight.LOST
+            weight = _Weight.MISSING if promised.model.startswith(_SLOW_DEVICES) else _Weight.LOST
             if promised.is_from_pod:
                 weight, words = _Weight.AWAITED, f"{words}, which a pod loads"
         elif len(working) < promised.count:
@@ -161,13 +167,13 @@ def _weigh_unmounted(
     if promised.pool:
         if promised.pool in pools:
             return _Weight.EXCUSED, f", but other datasets of the pool {promised.pool} are"
-        return _Weight.LOST, f", nor is any other dataset of the pool {promised.pool}"
+        return _Weight.MISSING, f", nor is any other dataset of the pool {promised.pool}"
     if not is_declared:
         return _Weight.EXCUSED, ", and neither /etc/fstab nor a unit asks for it any more"
     if promised.is_remote:
         # It stays mounted while its server is down, so the last boot says nothing of the server.
         return _Weight.AWAITED, "; its server may be down"
-    return _Weight.LOST, ""
+    return _Weight.MISSING, ""
 
 
 # --- RAIDs --------------------------------------------------------------------------------------
@@ -184,7 +190,7 @@ def _raid_differences(
     for promised in promises:
         array = present.get(promised.uuid)
         if array is None:
-            weight = _Weight.LOST
+            weight = _Weight.MISSING
             words = f"RAID {promised.name} ({promised.level}, {promised.uuid}) is not running"
             if promised.uuid not in state.boot_raids:  # a script may make a new one at each boot
                 weight, words = _Weight.EXCUSED, f"{words}, and mdadm.conf does not list it"
@@ -207,8 +213,8 @@ def _raid_differences(
 
 def _kernel_check(promises: Sequence[KernelHealth], state: HostState) -> Check:
     """Fail on a fault that the last good boot did not have, in a trial or not: it never heals."""
-    if not promises:
-        return check_of(CheckName.KERNEL, idle=_NO_PROMISE)
+    if not promises or not state.kernel:
+        return check_of(CheckName.KERNEL, idle=UNPROMISED)
     if isinstance(state.kernel, Unknown):
         return check_of(CheckName.KERNEL, undecided=[f"kernel: {state.kernel.why}"])
     promised = {promise.fault: promise for promise in promises}

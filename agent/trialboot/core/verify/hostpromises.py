@@ -227,7 +227,7 @@ class KernelEvent(NamedTuple):
     def evidence(self, values: tuple[tuple[str, int], ...]) -> list[str]:
         """Return the traces of this event among the kernel's values; empty if there are none."""
         by_name = dict(values)
-        tainted = self.taint_bit is not None and by_name.get("tainted", 0) >> self.taint_bit & 1
+        tainted = self.taint_bit is not None and by_name["tainted"] >> self.taint_bit & 1
         counted = [f"{name} is {by_name[name]}" for name in self.counters if by_name.get(name)]
         return [f"taint bit {self.taint_bit} is set", *counted] if tainted else counted
 

@@ -17,6 +17,7 @@ from tests.unit.core.verify.hoststates import (
     kernel,
     mirror,
     mounted,
+    pci,
 )
 from tests.unit.core.verify.samples import contract
 from trialboot.core.facts import Unknown
@@ -36,6 +37,8 @@ class Change(NamedTuple):
     before: Parts
     now: Parts
     words: str = ""
+    clear: tuple[str, ...] = ()
+    """The subjects that fail a trial without waiting for the deadline."""
 
 
 def learned(state: HostState) -> Contract:
@@ -77,27 +80,36 @@ ONLY_ROOT = {"mounts": (ROOT,)}
 READ_ONLY = (ROOT, mounted("/data", is_read_only=True))
 DEGRADED = "RAID md0 (raid1) has 1 of 2 members in sync (sda1), had 2"
 STOPPED = f"RAID md0 (raid1, {UUID}) is not running"
+CARD, MIRROR = ("device: network 8086:1572",), (f"raid: {UUID}",)
 
 LOSSES = [
     Change(
         {},
         {"devices": (card(""), card("", 1), gpu())},
         "device network 8086:1572 at 0000:3b:00.0, 0000:3b:00.1 has no driver, had i40e",
+        CARD,
     ),
     Change(
         {},
         {"devices": (card(), card("", 1), gpu())},
         "device network 8086:1572 at 0000:3b:00.1 has no driver, had i40e",
+        CARD,
     ),
     Change(
         {"devices": (gpu(),)},
-        {"devices": (gpu("nouveau"),)},
-        "device gpu 10de:20b5 at 0000:af:00.0 has nouveau, had nvidia",
+        {"devices": (gpu("nouveau"), replace(gpu(""), address="0000:b0:00.0"))},
+        "device gpu 10de:20b5 at 0000:af:00.0, 0000:b0:00.0 has no driver or nouveau, had nvidia",
+    ),
+    Change(
+        {"devices": (pci("1da3:1020", "1200", "habanalabs"),)},
+        {"devices": (pci("1da3:1020", "1200", ""),)},
+        "device accelerator 1da3:1020 at 0000:01:00.0 has no driver, had habanalabs",
     ),
     Change(
         {"devices": (card(), card("i40e_dkms", 1))},
         {"devices": (card(""),)},
         "device network 8086:1572 at 0000:3b:00.0 has no driver, had i40e or i40e_dkms",
+        CARD,
     ),
     Change({}, ONLY_ROOT, "file system /data (xfs) is not mounted"),
     Change(
@@ -105,11 +117,17 @@ LOSSES = [
         {"mounts": (ROOT, mounted("/data", "autofs"))},
         "file system /data (xfs) is not mounted",
     ),
-    Change({}, {"mounts": READ_ONLY}, "file system /data (xfs) is read-only, was writable"),
+    Change(
+        {},
+        {"mounts": READ_ONLY},
+        "file system /data (xfs) is read-only, was writable",
+        ("mount: /data",),
+    ),
     Change(
         ONLY_ROOT,
         {"mounts": (replace(ROOT, is_read_only=True),)},
         "file system / (ext4) is read-only, was writable",
+        ("mount: /",),
     ),
     Change(
         {"mounts": TANK[:2]},
@@ -121,15 +139,19 @@ LOSSES = [
         {"mounts": TANK[:2]},
         "file system /tank/db (zfs) is not mounted",
     ),
-    Change({}, {"raids": (mirror("sda1"),)}, DEGRADED),
-    Change({"boot_raids": ()}, {"raids": (mirror("sda1"),)}, DEGRADED),
+    Change({}, {"raids": (mirror("sda1"),)}, DEGRADED, MIRROR),
+    Change({"boot_raids": ()}, {"raids": (mirror("sda1"),)}, DEGRADED, MIRROR),
     Change(
         {"raids": (mirror("a", "b", "c", size=3),)},
         {"raids": (mirror("a", "b", name="md127", size=3),)},
         "RAID md127 (raid1) has 2 of 3 members in sync (a, b), had 3",
+        MIRROR,
     ),
     Change(
-        {}, {"raids": (mirror(),)}, "RAID md0 (raid1) has 0 of 2 members in sync (none), had 2"
+        {},
+        {"raids": (mirror(),)},
+        "RAID md0 (raid1) has 0 of 2 members in sync (none), had 2",
+        MIRROR,
     ),
     Change({}, {"raids": ()}, STOPPED),
 ]
@@ -138,6 +160,7 @@ LOSSES = [
 @pytest.mark.parametrize("change", LOSSES)
 def test_loss_fails_a_trial_and_is_a_note_at_rest_unless_pinned(change: Change) -> None:
     assert_fails(remarkable(change), change.words)
+    assert remarkable(change)[0].clear == change.clear
     assert_note(remarkable(change, on_trial=False), change.words)
     assert_fails(remarkable(change, on_trial=False, pin=True), change.words)
 
@@ -146,9 +169,10 @@ def test_loss_fails_a_trial_and_is_a_note_at_rest_unless_pinned(change: Change) 
     "change",
     [
         Change(
-            {"devices": (gpu(is_driver_from_pod=True),)},
+            {"devices": (gpu(is_driver_from_pod=True), gpu("nouveau"))},
             {"devices": (gpu(""),)},
-            "device gpu 10de:20b5 at 0000:af:00.0 has no driver, had nvidia, which a pod loads",
+            "device gpu 10de:20b5 at 0000:af:00.0 has no driver, had nouveau or nvidia, which "
+            "a pod loads",
         ),
         *(
             Change(
@@ -156,7 +180,11 @@ def test_loss_fails_a_trial_and_is_a_note_at_rest_unless_pinned(change: Change) 
                 ONLY_ROOT,
                 f"file system /data ({kind}) is not mounted; its server may be down",
             )
-            for kind, option in (("nfs4", "hard"), ("fuse.s3fs", "rw"), ("xfs", "_netdev"))
+            for kind, option in (
+                *((kind, "rw") for kind in ("nfs4", "cifs", "smb3", "ceph", "lustre")),
+                *((kind, "rw") for kind in ("glusterfs", "fuse.s3fs")),
+                ("xfs", "_netdev"),
+            )
         ),
     ],
 )
@@ -236,6 +264,7 @@ UNCHANGED = {
     "the array has another number": Change({}, {"raids": (mirror("sdc1", "sdd1", name="md127"),)}),
     "degraded as before": Change({"raids": (mirror("sda1"),)}, {}),
     "the array was shrunk": Change({}, {"raids": (mirror("sda1", size=1),)}),
+    "it runs in a container now": Change({}, {"kernel": ()}),
     "modules taint the kernel": Change({}, {"kernel": kernel(0, 6, 8, 10, 12, 13, 15)}),
 }
 
