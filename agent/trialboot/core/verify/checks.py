@@ -29,6 +29,7 @@ from trialboot.core.verify.contract import Amendments, Contract, cni_seen, is_na
 from trialboot.core.verify.datapath import pods, roles
 from trialboot.core.verify.earlier import BrokenPromise, follow, keep_undecided
 from trialboot.core.verify.facts import Network, Observation, or_empty
+from trialboot.core.verify.hostchecks import host_checks
 from trialboot.core.verify.network_summary import summary_of
 from trialboot.core.verify.promises import MacOrigins, NodeLink, PodPorts, PromisedSysctl
 from trialboot.core.verify.running import agent_check
@@ -67,7 +68,8 @@ def compare(
     checks = (*network_checks(case), agents)
     failures = follow(failures, checks, case, seen.cni)
     work = cluster_checks(case.contract, seen.cluster, on_trial=on_trial, pinned=case.pinned)
-    return (*keep_undecided(checks, failures), *work), failures
+    host = host_checks(case.contract, seen.host, on_trial=on_trial, pinned=case.pinned)
+    return (*keep_undecided(checks, failures), *work, *host), failures
 
 
 def network_checks(case: Case) -> tuple[Check, ...]:

@@ -44,6 +44,8 @@ _WAITS_FOR_OTHERS: Final = frozenset(
 """The kubelet's reasons for a container that lacks its image, a ConfigMap or a Secret."""
 _RUNTIME_REFUSES: Final = frozenset({"StartError", "RunContainerError", "ContainerCannotRun"})
 """The kubelet's reasons for a container whose program was never started."""
+_EXITED: Final = "Error"
+"""The kubelet's reason for a program that has started, and has failed by itself."""
 _POLL_AT_REST: Final = 30.0
 """The fewest seconds between two polls outside a trial: a whole fleet may be failing."""
 _STALE: Final = "the kubelet has not reported in this boot"
@@ -161,7 +163,7 @@ def _workloads(
             up.append(promised.name)
             if all(map(is_young, healthy)) and is_named(promised, strict):
                 young.append(f"{promised.name} has just started")
-        elif (excuse := _excuse(promised, pods)) and not is_named(promised, pinned):
+        elif (excuse := _excuse(promised, pods, view)) and not is_named(promised, pinned):
             excused.append(f"{promised.name} {excuse}")
         else:
             losses.append((promised, f"{promised.name} {_fault(pods)}"))
@@ -181,19 +183,26 @@ def _workloads(
     )
 
 
-def _excuse(promised: Workload, pods: Sequence[NodePod]) -> str:
+def _excuse(promised: Workload, pods: Sequence[NodePod], view: ClusterView) -> str:
     """Return why it is not this boot's fault that a workload is not up; empty if it may be."""
     if not pods:
         return "has no pod on this node any more"
     if any(pod.revision != promised.revision for pod in pods):
         return "is not ready, but its image or template has changed"
-    lacks = [reason for pod in pods if (reason := _lack(pod))]
-    return f"waits for its image or its configuration ({lacks[0]})" if lacks else ""
+    return next((lack for pod in pods if (lack := _lack(pod, view))), "")
 
 
-def _lack(pod: NodePod) -> str:
-    """Return the kubelet's reason if a pod waits for something that only others can provide."""
-    return next((one.trouble for one in pod.containers if one.trouble in _WAITS_FOR_OTHERS), "")
+def _lack(pod: NodePod, view: ClusterView) -> str:
+    """Return what a pod waits for that only others can provide; empty if nothing."""
+    for container in pod.containers:
+        if container.trouble in _WAITS_FOR_OTHERS:
+            return f"waits for its image or its configuration ({container.trouble})"
+    # In a small cluster the drain leaves the DNS pods without a node until this trial has ended.
+    is_drained = all(other.workload for other in view.pods)
+    has_no_dns = is_drained and view.dns_service is not None and not view.dns_service.backends
+    has_run = any(one.age is not None or one.last_end == _EXITED for one in pod.containers)
+    needs_dns = has_no_dns and has_run and not pod.in_host_network
+    return "may wait for the cluster's DNS, which has no ready pod" if needs_dns else ""
 
 
 def _fault(pods: Sequence[NodePod]) -> str:
@@ -222,7 +231,7 @@ def _no_container_starts(
     if any(one.age is not None for pod in pods for one in pod.containers):
         return
     for promised in promises:
-        known = [pod for pod in pods if pod.uid in promised.uids and not _lack(pod)]
+        known = [pod for pod in pods if pod.uid in promised.uids and not _lack(pod, view)]
         if known:
             words = f"no container of the pod network starts, {len(known)} of its pods ran before"
             yield promised, f"{words}: {known[0].name}{_cause(known[0])}"
