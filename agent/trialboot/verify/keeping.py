@@ -7,7 +7,12 @@ from dataclasses import replace
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.formats.bpfelf import program_names
-from trialboot.core.verify.inuse import LoadedProgram, fewest_objects, programs_in_use
+from trialboot.core.verify.inuse import (
+    LoadedProgram,
+    claimed_names,
+    fewest_objects,
+    programs_in_use,
+)
 from trialboot.core.verify.loadtest import Accepted, KeptObject, Manifest, RefusedProgram
 from trialboot.host.door import Host
 from trialboot.readers.objects import CompiledObject, read_objects
@@ -95,11 +100,13 @@ def _find(
     While the agent recompiles, some are empty, truncated or missing; the kept copies replace them.
     """
     used = {one.digest: frozenset(program.name for program in one.used) for one in known}
-    for one in there:
-        whole = one if one.shipped else _complete(host, one, known)
+    wholes = [one if one.shipped else _complete(host, one, known) for one in there]
+    compiled = (_declared_programs(one.content) for one in wholes if not one.shipped)
+    claimed = claimed_names(compiled)
+    for whole in wholes:
         digest = hashlib.sha256(whole.content).hexdigest()
-        only = _in_use(whole, loaded)
-        if only is None and not one.shipped:  # perhaps it was known before
+        only = _in_use(whole, loaded, claimed)
+        if only is None and not whole.shipped:  # perhaps it was known before
             only = used.get(digest) or None
         yield _Found(whole, digest, only)
     names = {_file_name(one.name) for one in there}
@@ -108,7 +115,7 @@ def _find(
         content = objects.recall(host, kept.digest)
         if isinstance(content, bytes):
             gone = CompiledObject(kept.name, content, shipped=False)
-            if only := _in_use(gone, loaded):
+            if only := _in_use(gone, loaded, claimed):
                 yield _Found(gone, kept.digest, only)
 
 
@@ -123,10 +130,12 @@ def _complete(host: Host, one: CompiledObject, known: Sequence[KeptObject]) -> C
     return one
 
 
-def _in_use(one: CompiledObject, loaded: Sequence[LoadedProgram]) -> frozenset[str] | None:
+def _in_use(
+    one: CompiledObject, loaded: Sequence[LoadedProgram], claimed: frozenset[str]
+) -> frozenset[str] | None:
     """Return which programs of an object are loaded; None if that cannot be determined."""
     names = frozenset() if one.shipped else _declared_programs(one.content)
-    return programs_in_use(one.name, names, loaded) if names else None
+    return programs_in_use(one.name, names, loaded, claimed) if names else None
 
 
 def _declared_programs(content: bytes) -> frozenset[str]:

@@ -283,6 +283,13 @@ def test_an_object_of_an_earlier_setting_is_not_kept(tmp_path: Path) -> None:
     assert kept(made.host).left_out == ("1 objects that the CNI does not use",)
 
 
+def test_an_object_that_only_shares_a_name_with_one_in_use_is_not_kept(tmp_path: Path) -> None:
+    made = Node(tmp_path, "cil_from_container", "drop_00")
+    made.write("bpf_lxc.o", LXC.replace(b"tail_00", b"drop_00"))
+    made.write("bpf_alignchecker.o", HOST.replace(b"cil_from_test", b"drop_00\0\0\0\0\0\0"))
+    assert made.keep() == {"bpf_lxc.o": {"cil_from_container", "drop_00"}}
+
+
 def test_a_program_that_is_used_from_now_on_is_tried_and_a_known_one_is_not(
     tmp_path: Path,
 ) -> None:

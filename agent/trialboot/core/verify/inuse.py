@@ -18,7 +18,8 @@ XDP_OBJECT: Final = "bpf_xdp.o"
 _NETWORK_TYPES: Final = frozenset({3, XDP, 9, 18})  # tc, XDP, sockets of a cgroup, their addresses
 _ENTRIES: Final = frozenset(PROGRAMS)
 """Entry points: unless one of them is attached, no other program of the object is reached."""
-_TAIL_CALL: Final = "tail_"
+_TAIL_CALL: Final = ("tail_", "__")
+"""Prefixes of programs that only other programs call, such as `__send_drop_notify`."""
 _POD_PROGRAMS: Final = frozenset({"cil_from_container", "handle_xgress"})
 """Programs that are loaded only while there are pods (cilium/cilium: bpf/bpf_lxc.c, 1.10 on)."""
 
@@ -36,10 +37,21 @@ class LoadedProgram:
     """Only the first characters of the name are known."""
 
 
+def claimed_names(objects: Iterable[Collection[str]]) -> frozenset[str]:
+    """Return the programs of those objects that have a known entry point."""
+    return frozenset(name for names in objects if _ENTRIES.intersection(names) for name in names)
+
+
 def programs_in_use(
-    object_name: str, declared: Collection[str], loaded: Collection[LoadedProgram]
+    object_name: str,
+    declared: Collection[str],
+    loaded: Collection[LoadedProgram],
+    claimed: Collection[str] = (),
 ) -> frozenset[str] | None:
     """Return which of the programs that an object declares are loaded.
+
+    An object without a known entry point is in use only if a program of its own is loaded: a name
+    that is `claimed` by another object proves nothing.
 
     None if that cannot be determined: a program has no name, there is no pod, or the object has a
     program that may be loaded only for a moment.
@@ -52,7 +64,7 @@ def programs_in_use(
     cut = tuple({one.name for one in alike if one.is_cut})
     found = frozenset(name for name in declared if name in whole or name.startswith(cut))
     entries = _ENTRIES.intersection(declared) or {
-        name for name in declared if not name.startswith(_TAIL_CALL)
+        name for name in declared if not name.startswith(_TAIL_CALL) and name not in claimed
     }
     if not entries & found:
         found = frozenset()  # other objects have tail calls of the same names

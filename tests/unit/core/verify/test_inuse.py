@@ -5,13 +5,20 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.inuse import XDP, LoadedProgram, fewest_objects, programs_in_use
+from trialboot.core.verify.inuse import (
+    XDP,
+    LoadedProgram,
+    claimed_names,
+    fewest_objects,
+    programs_in_use,
+)
 from trialboot.core.verify.loadtest import Accepted, AcceptedProgram, KeptObject
 
 TC, CONNECT = 3, 18
 LXC = ("cil_from_container", "tail_nodeport_nat_egress_ipv4", "tail_nodeport_nat_ingress_ipv6")
 HOST = ("cil_from_netdev", "tail_nodeport_nat_egress_ipv4")
 WIREGUARD = ("cil_to_wireguard", "tail_nodeport_nat_egress_ipv4")
+DROP = "__send_drop_notify"
 ENTRY = ("cil_xdp_entry", "tail_nodeport_nat_egress_ipv4")
 
 
@@ -36,6 +43,7 @@ def _loaded(name: str, kind: int = TC, *, is_cut: bool = False) -> LoadedProgram
         ("bpf_host.o", HOST, [_loaded(HOST[1], XDP)], set()),
         ("bpf_alignchecker.o", ("main",), [_loaded(HOST[0])], set()),
         ("bpf_alignchecker.o", HOST[1:], [_loaded(HOST[0]), _loaded(HOST[1])], set()),
+        ("bpf_alignchecker.o", (DROP,), [_loaded(HOST[0]), _loaded(DROP)], set()),
         ("bpf_host.o", ("from_netdev", HOST[1]), [_loaded("from_netdev")], {"from_netdev"}),
         # Without a pod nothing of theirs is loaded, and the next pod needs it.
         ("bpf_lxc.o", LXC, [_loaded(HOST[0])], None),
@@ -49,6 +57,14 @@ def test_the_programs_in_use(
     name: str, declared: tuple[str, ...], loaded: list[LoadedProgram], used: set[str] | None
 ) -> None:
     assert programs_in_use(f"/var/run/cilium/state/{name}", declared, loaded) == used
+
+
+def test_a_name_that_an_object_with_an_entry_point_declares_too_proves_no_use() -> None:
+    claimed = claimed_names([(*HOST, "notify"), ("notify", "own")])
+    assert claimed == {*HOST, "notify"}
+    assert programs_in_use("a.o", ("notify", "own"), [_loaded("notify")], claimed) == set()
+    both = [_loaded("notify"), _loaded("own")]
+    assert programs_in_use("a.o", ("notify", "own"), both, claimed) == {"notify", "own"}
 
 
 def test_two_objects_with_the_same_instructions_stay_where_this_node_compiled_them() -> None:
