@@ -42,6 +42,8 @@ class NextBootContext(HashedFiles):
     """The names of the modules in use, whose files are compared."""
     aliases: tuple[str, ...] | Unknown
     """The modaliases of this host's devices, and names and protocols of the modules in use."""
+    used_modules: tuple[str, ...] = ()
+    """The modules that this node's work used in the last days."""
 
 
 @dataclass(frozen=True, slots=True)

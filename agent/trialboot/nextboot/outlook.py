@@ -47,6 +47,7 @@ from trialboot.nextboot.laststart import read_last_start
 from trialboot.nextboot.rehearsed import Rehearsed, read_rehearsed
 from trialboot.nextboot.snapshot import known, try_read
 from trialboot.nextboot.startedprograms import read_signed_kernels, read_started_programs
+from trialboot.nextboot.usedmodules import read_used_modules
 from trialboot.nextboot.waiting import is_waiting
 from trialboot.readers import initrd, modules
 from trialboot.writers import contentcache
@@ -63,11 +64,13 @@ def read_outlook(
 ) -> Outlook:
     """Return what runs, what would boot next, and what that changes. Raises `HostError`.
 
-    `links` are the ones used for the snapshot. With `remember`, also store what this boot loaded.
+    `links` are the ones used for the snapshot. With `remember`, also store what this boot loaded
+    and which modules are in use.
     """
     if isinstance(taken.kernel, Unknown):
         raise HostError(f"the running kernel cannot be read: {taken.kernel.why}")
-    context = _context(host, taken.kernel, taken, cache, {} if links is None else links)
+    used = read_used_modules(host, taken, remember=remember)
+    context = _context(host, taken.kernel, taken, cache, {} if links is None else links, used=used)
     booted = read_booted_set(context, trial, remember=remember)
     started = read_started_programs(context, remember=remember)
     runs = booted if isinstance(booted, Unknown) else booted.detail
@@ -145,10 +148,10 @@ def read_outlook_now(host: Host, trial: Trial) -> Outlook:
 
 
 def _context(
-    host: Host, runs: Kernel, taken: Snapshot, cache: Cache, links: Links
+    host: Host, runs: Kernel, taken: Snapshot, cache: Cache, links: Links, *, used: tuple[str, ...]
 ) -> NextBootContext:
     loaded = () if isinstance(taken.modules, Unknown) else taken.modules
-    names = tuple(module.name for module in loaded)
+    names = tuple(dict.fromkeys((*(module.name for module in loaded), *used)))
     protocols = (protocol for module in loaded for protocol in module.protocols)
     devices = modules.read_modaliases(host)
     return NextBootContext(
@@ -160,6 +163,7 @@ def _context(
         links=links,
         wanted_modules=names,
         aliases=devices if isinstance(devices, Unknown) else (*devices, *names, *protocols),
+        used_modules=used,
     )
 
 
@@ -280,6 +284,7 @@ def _changes(
         fell_back=wanted.fell_back,
         programs_then=started,
         signed=read_signed_kernels(context, booted, wanted.entry),
+        used_modules=context.used_modules,
     )
     return changes(base, wanted.detail, taken, ahead)
 

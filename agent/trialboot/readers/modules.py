@@ -20,6 +20,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.formats import elf
 from trialboot.core.nextboot.facts import Driver, Module, ModuleFile, ModuleTree
+from trialboot.core.nextboot.usedmodules import IN_TREE
 from trialboot.core.record import parse
 from trialboot.core.regex import regex
 from trialboot.host import kmod
@@ -41,6 +42,7 @@ _UNPACK: Final[Mapping[str, Callable[[bytes], memoryview]]] = {
 _MODINFO: Final = ".modinfo"
 _NOTES: Final = ".note.gnu.build-id"
 _PROTOCOL: Final = "net-pf-"
+_LIVE_PATCH: Final = b"K"  # Documentation/admin-guide/tainted-kernels.rst
 _DEVICES: Final = "/sys/devices"
 _MAX_DEPTH: Final = 32  # folders below /sys/devices; a disk behind several switches is at 16
 _NO_DEVICE_BELOW: Final = frozenset(
@@ -72,10 +74,11 @@ def read_loaded_modules(
     except HostError as error:
         return Unknown(str(error))
     read = partial(_read_in_tree, os.fspath(host.path(folder)), {} if cache is None else cache)
-    return tuple(
+    found = (
         _read_loaded(host, name, uses, read(name, paths[name]) if name in paths else None)
         for name, uses in sorted(loaded.items())
     )
+    return tuple(replace(one, path=_path_of(one, paths, read)) for one in found)
 
 
 def read_module_tree(
@@ -243,7 +246,28 @@ def _read_loaded(
         version=_attribute(f"{folder}/version").decode(errors="replace").strip(),
         srcversion=_attribute(f"{folder}/srcversion").decode(errors="replace").strip(),
         build_id=build_id if isinstance(build_id, str) else "",
+        is_live_patch=_LIVE_PATCH in _attribute(f"{folder}/taint"),
     )
+
+
+def _path_of(
+    module: Module, paths: Mapping[str, str], read: Callable[[str, str], ModuleFile | Unknown]
+) -> str:
+    """Return the path of a loaded module's file in its kernel's tree; empty if it has none.
+
+    A file may have a longer name than its module (Debian's `nvidia-current.ko` is `nvidia`). Then
+    the build-id identifies it.
+    """
+    if module.name in paths or not module.build_id:
+        return paths.get(module.name, "")
+    stem = f"{module.name.partition('_')[0]}_"
+    files = (
+        read(name, path)
+        for name, path in paths.items()
+        if name.startswith(stem) and not path.startswith(IN_TREE)
+    )
+    same = (f for f in files if isinstance(f, ModuleFile) and f.build_id == module.build_id)
+    return next((file.path for file in same), "")
 
 
 def _attribute(path: str) -> bytes:

@@ -117,8 +117,9 @@ def test_loaded_modules_come_with_what_the_kernel_shows_and_their_firmware(tmp_p
             version="1.2",
             srcversion="ABC",
             build_id="01ab",
+            path="kernel/ice.ko",
         ),
-        Module(name="nf_tables", references=29, build_id="02"),
+        Module(name="nf_tables", references=29, build_id="02", path="kernel/nf-tables.ko"),
     )
 
 
@@ -127,7 +128,32 @@ def test_a_loaded_module_whose_file_is_damaged_has_unknown_firmware(tmp_path: Pa
     load(tmp_path, "ice")
     found = modules.read_loaded_modules(Host(root=tmp_path), OLD)
     why = "it is cut short: the table of its sections is not whole"
-    assert found == (Module(name="ice", firmware=Unknown(why)),)
+    assert found == (Module(name="ice", firmware=Unknown(why), path="kernel/ice.ko"),)
+
+
+@pytest.mark.parametrize(
+    ("path", "build_id", "is_its_file"),
+    [
+        ("updates/dkms/nvidia-current.ko", b"\x01\xab", True),
+        ("updates/dkms/nvidia-current.ko", b"\x02", False),
+        ("kernel/drivers/nvidia-wmi.ko", b"\x01\xab", False),
+    ],
+)
+def test_a_file_with_a_longer_name_is_identified_by_its_build_id(
+    tmp_path: Path, path: str, build_id: bytes, *, is_its_file: bool
+) -> None:
+    install(tmp_path, OLD, {path: ICE})
+    load(tmp_path, "nvidia", build_id=note(build_id))
+    found = modules.read_loaded_modules(Host(root=tmp_path), OLD)
+    assert found == (Module(name="nvidia", build_id=build_id.hex(), path=path * is_its_file),)
+
+
+def test_a_live_patch_is_recognised_by_its_taint(tmp_path: Path) -> None:
+    install(tmp_path, OLD, {})
+    load(tmp_path, "fix", taint=b"OEK\n")
+    load(tmp_path, "zfs", taint=b"POE\n")
+    found = modules.read_loaded_modules(Host(root=tmp_path), OLD)
+    assert found == (Module(name="fix", is_live_patch=True), Module(name="zfs"))
 
 
 def test_a_kernel_that_has_no_list_of_modules_is_unknown(tmp_path: Path) -> None:

@@ -9,7 +9,12 @@ from trialboot.core.nextboot.change import Change, Kind, change, ordered
 from trialboot.core.nextboot.facts import Module, Setting
 from trialboot.core.nextboot.firmwarechanges import firmware_asked, firmware_changes
 from trialboot.core.nextboot.kernelconfig import CNI_OPTIONS
-from trialboot.core.nextboot.modulechanges import dkms_changes, driver_changes, module_changes
+from trialboot.core.nextboot.modulechanges import (
+    BUILT_APART,
+    dkms_changes,
+    driver_changes,
+    module_changes,
+)
 from trialboot.core.nextboot.objection import objection_of
 from trialboot.core.nextboot.programchanges import kernel_refused, program_changes
 from trialboot.core.nextboot.snapshot import BootDetail, OtherChanges, Snapshot
@@ -21,6 +26,9 @@ _INITRD_OF: Final = "initrd of "
 _EMPTY_INITRD: Final = (Kind.INITRD_DAMAGED, "empty")
 # Network and panic sysctls: a change to one of these is a caution instead of a notice.
 _NETWORK_SETTINGS: Final = ("net.", "kernel.unprivileged_bpf", "kernel.panic")
+
+_PACKAGE_HINT: Final = "is a package such as linux-modules-extra missing?"
+_BUILD_HINT: Final = "has DKMS built it? «dkms status» shows that; it needs the kernel's headers"
 
 _NO_OTHERS: Final = OtherChanges()
 
@@ -42,7 +50,7 @@ def changes(
     """
     rows = [
         *_kernel(before, after),
-        *module_changes(before, after, taken),
+        *module_changes(before, after, taken, ahead.used_modules),
         *driver_changes(before, after, taken),
         *firmware_changes(before, after, taken.modules),
         *firmware_asked(before, after, taken.modules),
@@ -71,17 +79,16 @@ def changes(
 def objections(rows: Iterable[Change]) -> tuple[str, ...]:
     """Return why a boot set must not be tried: the pre-checks that failed.
 
-    Only certain failures count: a module that this node's network uses and that the next kernel
-    has neither as a file, nor built in, nor under another name; a missing or empty initrd; a
-    refusal by the next kernel in a rehearsal; and anything that keeps the kernel from starting.
+    Only certain failures count: a module that this node's network, storage or accelerators use
+    and that the next kernel has neither as a file, nor built in, nor under another name; a missing
+    or empty initrd; a refusal by the next kernel in a rehearsal; and anything that keeps the
+    kernel from starting.
     """
     found = []
     for row in rows:
         if row.kind is Kind.MODULE_MISSING and row.risk is Risk.DANGER:
-            found.append(
-                f"{row.subject} is missing from the next kernel ({row.why}); "
-                "is a package such as linux-modules-extra missing?"
-            )
+            hint = _BUILD_HINT if row.why.endswith(BUILT_APART) else _PACKAGE_HINT
+            found.append(f"{row.subject} is missing from the next kernel ({row.why}); {hint}")
         elif row.kind is Kind.INITRD_MISSING or (row.kind, row.after) == _EMPTY_INITRD:
             # Unless it is given the release, update-initramfs skips a missing initrd.
             release = row.subject.removeprefix(_INITRD_OF)

@@ -27,6 +27,9 @@ class Module:
     """`/sys/module/NAME/srcversion`; empty on Debian, whose kernels have none."""
     build_id: str = ""
     """GNU build-id in hex (`/sys/module/NAME/notes/.note.gnu.build-id`); empty if not shown."""
+    path: str = ""
+    """Its file below the running kernel's tree; empty if it was loaded from elsewhere."""
+    is_live_patch: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,56 +1,96 @@
 """Compares the modules of two boots, and the drivers that this host's devices get."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.carriers import MERGED, carriers
 from trialboot.core.nextboot.change import Change, Kind, change
-from trialboot.core.nextboot.facts import Driver, Interface, Module, ModuleFile
-from trialboot.core.nextboot.sentence import listed
+from trialboot.core.nextboot.facts import Driver, Interface, Module, ModuleFile, ModuleTree
+from trialboot.core.nextboot.sentence import USED_LATELY, listed
 from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
+from trialboot.core.nextboot.usedmodules import IN_TREE, KEPT_DAYS, file_name, names_in_use
 from trialboot.core.words import Risk
 
+BUILT_APART: Final = "and built apart from the kernel"
 _ENFORCED: Final = ("MODULE_SIG_FORCE", "y")
 # All modules for CPU features match the CPU's one alias, so it identifies no driver.
 _CPU: Final = "cpu:"
 
 
-def module_changes(before: BootDetail, after: BootDetail, taken: Snapshot) -> Iterator[Change]:
-    """Yield how the loaded modules change, and those that the next kernel lacks."""
+def module_changes(
+    before: BootDetail, after: BootDetail, taken: Snapshot, used_lately: Collection[str] = ()
+) -> Iterator[Change]:
+    """Yield how the loaded modules change, and those loaded or used that the next kernel lacks."""
     if before.boot_set.modules == after.boot_set.modules:
         return
     if isinstance(taken.modules, Unknown):
         why = f"not known: {taken.modules.why}"
         yield change(Kind.MODULES_NOT_KNOWN, "modules in use", "loaded", why)
         return
-    gone = _gone(after, taken.modules, taken.equipment.interfaces)
+    needed = _needed_for_work(before.modules, after.modules, taken.modules, used_lately)
+    gone = _gone(after, taken.modules, taken.equipment.interfaces, needed)
     other = [*gone, *_other_files(before, after, taken.modules)]
     yield from other
     if not other and before.boot_set.release == after.boot_set.release:
         yield change(Kind.MODULE_FILES, "module tree", "as before", "other files")
 
 
+def _needed_for_work(
+    before: ModuleTree, after: ModuleTree, loaded: tuple[Module, ...], used_lately: Collection[str]
+) -> dict[str, str]:
+    """Return why this node's work needs a module, by the name of its file.
+
+    A driver of the kernel's own is not needed if a new one takes over its devices. That does not
+    hold for others: nouveau matches the same cards as nvidia, and cannot do its work.
+    """
+    paths = {file.name: file.path for file in before.used}
+    paths |= {file_name(module): module.path for module in loaded if module.path}
+    now = names_in_use(loaded)
+    needed = {}
+    for name in now | {*used_lately}.intersection(before.names):
+        why = "in use" if name in now else f"used in the last {KEPT_DAYS} days"
+        if not paths.get(name, IN_TREE).startswith(IN_TREE):
+            needed[name] = f"{why}, {BUILT_APART}"
+        elif not _is_taken_over(name, before, after):
+            needed[name] = why
+    return needed
+
+
+def _is_taken_over(name: str, before: ModuleTree, after: ModuleTree) -> bool:
+    """Return whether a module drives devices, and each has a new driver in the next kernel."""
+    old, new = _modules_by_alias(before.drivers), _modules_by_alias(after.drivers)
+    devices = [alias for alias, modules in old.items() if name in modules and ":" in alias]
+    return bool(devices) and all({*new.get(alias, ())} - {*old[alias]} for alias in devices)
+
+
 def _gone(
-    after: BootDetail, loaded: tuple[Module, ...], interfaces: tuple[Interface, ...] | Unknown
+    after: BootDetail,
+    loaded: tuple[Module, ...],
+    interfaces: tuple[Interface, ...] | Unknown,
+    for_work: Mapping[str, str],
 ) -> list[Change]:
     there = {*after.modules.names, *after.modules.builtin}
     carrying = carriers(loaded, () if isinstance(interfaces, Unknown) else interfaces)
     answers = _modules_by_alias(after.modules.drivers)
-    missing = [module for module in loaded if module.name not in there]
+    unloaded = [Module(name=name) for name in sorted({*for_work} - {*map(file_name, loaded)})]
+    missing = [one for one in (*loaded, *unloaded) if there.isdisjoint({one.name, file_name(one)})]
     merged_into = {module.name for module in missing if MERGED.get(module.name) in there}
     libraries = _libraries(missing, there | merged_into)
     rows = []
     for module in missing:
+        state = USED_LATELY if module in unloaded else "loaded"
         merged = MERGED.get(module.name)
         others = _replacements(module, answers)
         instead = others or ((merged,) if merged in there else ())
         if instead:
             after_it = f"is {' or '.join(map(str, instead))} now"
             risk = Risk.CAUTION if {*others} - {*after.modules.builtin} else Risk.NOTICE
-            rows.append(change(Kind.MODULE_RENAMED, module.name, "loaded", after_it, risk))
+            rows.append(change(Kind.MODULE_RENAMED, module.name, state, after_it, risk))
             continue
         why, needed = carrying.get(module.name, ("", False))
+        if not needed and file_name(module) in for_work:
+            why, needed = for_work[file_name(module)], True
         if module.name in libraries and not needed:
             why = f"its users no longer need it: {listed(sorted(module.users))}"
             what = (module.name, "loaded", "not needed any more")
@@ -58,10 +98,13 @@ def _gone(
             continue
         risk = Risk.DANGER if needed else Risk.CAUTION
         rows.append(
-            change(Kind.MODULE_MISSING, module.name, "loaded", "missing", risk, why, module.name)
+            change(Kind.MODULE_MISSING, module.name, state, "missing", risk, why, module.name)
         )
     # Modules that something depends on come first: they are what an admin must read.
-    return sorted(rows, key=lambda row: (row.risk is not Risk.DANGER, not row.why))
+    return sorted(
+        rows,
+        key=lambda row: (row.risk is not Risk.DANGER, row.module not in carrying, not row.why),
+    )
 
 
 def _replacements(module: Module, answers: Mapping[str, tuple[str, ...]]) -> tuple[str, ...]:

@@ -9,6 +9,8 @@ from trialboot.core.words import Area
 NOTHING: Final = "The next boot changes nothing."
 NOTHING_SEEN: Final = "The next boot changes nothing that could be seen."
 """Used if a part could not be read, so that changes may be missing."""
+USED_LATELY: Final = "used lately"
+"""The state of a module that this node needs, but has not loaded now."""
 _MAX_NAMES: Final = 3
 _BROKEN: Final = (Kind.GRUB_MISFIT, Kind.LOADER_DAMAGED, Kind.LOADER_REVOKED)
 
@@ -91,7 +93,8 @@ def _loaded_words(rows: Sequence[Change], what: str) -> str:
     if not rows:
         return ""
     are = "module is" if len(rows) == 1 else "modules are"
-    return f"{len(rows)} loaded {are} {what}: {listed([row.module for row in rows])}"
+    state = "used" if any(row.before == USED_LATELY for row in rows) else "loaded"
+    return f"{len(rows)} {state} {are} {what}: {listed([row.module for row in rows])}"
 
 
 def _module_words(of: _Rows) -> str:

@@ -71,6 +71,8 @@ class OtherChanges:
     """What started before the kernel of this boot."""
     signed: SignedKernels | None = None
     """None where kernels need no signature, or where it is not known whether they have one."""
+    used_modules: tuple[str, ...] = ()
+    """The modules that this node's work used in the last days, loaded or not."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
