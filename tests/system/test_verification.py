@@ -197,7 +197,7 @@ def test_what_the_kernel_refused_is_found_in_logs_and_proves_it_at_once(node: Ma
     assert "waiting for" not in node.run(JOURNAL)
     said = "\n".join(verdict.reasons)
     assert "cilium-agent does not run, it did before, its container was restarted 3 times" in said
-    assert "the kernel refused cilium-agent: level=error msg=Verifier error: program" in said
+    assert "the kernel refused cilium-agent: Verifier error: program" in said
     assert "the kernel refused it: BPF program is too large. Processed 1000001 insn" in said
 
 

@@ -10,11 +10,10 @@ from typing import Any
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.facts import Process, Unit, UnitState
+from trialboot.core.verify.refusals import best_quotes, quote_of
 from trialboot.host.door import Host
 from trialboot.host.processes import running, short
 from trialboot.host.systemd import unit_property
-
-_MAX_LINES = 3
 
 
 def read_units(host: Host, names: Sequence[str]) -> tuple[Unit, ...] | Unknown:
@@ -37,9 +36,9 @@ def _read_unit(host: Host, name: str) -> Unit:
 
 
 def read_refusals(host: Host, names: Sequence[str], signs: Any) -> tuple[str, ...]:
-    """Return the newest log lines of these services in this boot that match `signs`.
+    """Quote the refusals in this boot's log lines of these services that match `signs`.
 
-    They only explain a failing check and decide nothing, so an unreadable journal counts as empty.
+    They only explain or hasten a failure, so an unreadable journal counts as empty.
     """
     lines: list[str] = []
     options = ("--output=cat", "--lines=200", "--no-pager", "--quiet")
@@ -48,8 +47,8 @@ def read_refusals(host: Host, names: Sequence[str], signs: Any) -> tuple[str, ..
             log = host.run(["journalctl", "--boot", f"--unit={name}", *options])
         except HostError:
             continue
-        lines += [line.strip() for line in log.splitlines() if signs.search(line)]
-    return tuple(dict.fromkeys(reversed(lines)))[:_MAX_LINES]
+        lines += [quote_of(line) for line in log.splitlines() if signs.search(line)]
+    return best_quotes(reversed(lines))
 
 
 def read_processes(host: Host, names: Sequence[str]) -> tuple[Process, ...] | Unknown:

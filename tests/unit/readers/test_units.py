@@ -1,6 +1,5 @@
 """States of services, refusals by the kernel in their logs, and processes."""
 
-import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -11,11 +10,10 @@ import pytest
 from tests.unit.readers.cni.nodes import Node
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
+from trialboot.core.verify.cni import REFUSAL
 from trialboot.core.verify.facts import Unit, UnitState
 from trialboot.host.door import Host
 from trialboot.readers.units import read_processes, read_refusals, read_units
-
-SIGNS = re.compile("refused")
 
 
 @dataclass
@@ -97,26 +95,33 @@ class Journal:
 
 
 def refusals(names: Sequence[str], **logs: str) -> tuple[str, ...]:
-    return read_refusals(Host(run=Journal(logs)), names, SIGNS)
+    return read_refusals(Host(run=Journal(logs)), names, REFUSAL)
 
 
 def test_only_lines_with_a_sign_count_newest_first() -> None:
-    assert refusals(["a"], a="refused 1\nall well\n  refused 2  \n") == ("refused 2", "refused 1")
+    log = "failed to probe 1\nall well\n  failed to probe 2  \n"
+    assert refusals(["a"], a=log) == ("failed to probe 2", "failed to probe 1")
+
+
+def test_a_decisive_refusal_is_quoted_first_wherever_it_stands_in_its_line() -> None:
+    later = "".join(f"failed to probe {number}\n" for number in range(5))
+    log = f"{'field=value ' * 50}BPF program is too large\n{later}"
+    assert refusals(["a"], a=log)[0] == "BPF program is too large"
 
 
 def test_repeated_lines_count_once_and_three_are_enough() -> None:
-    log = "".join(f"refused {number}\nrefused 9\n" for number in range(5))
-    assert refusals(["a"], a=log) == ("refused 9", "refused 4", "refused 3")
+    log = "".join(f"failed to probe {number}\nfailed to probe 9\n" for number in range(5))
+    assert refusals(["a"], a=log) == tuple(f"failed to probe {number}" for number in (9, 4, 3))
 
 
 def test_a_journal_that_cannot_be_read_is_no_evidence_and_hides_no_other() -> None:
-    assert refusals(["gone", "a"], a="refused\n") == ("refused",)
+    assert refusals(["gone", "a"], a="failed to probe\n") == ("failed to probe",)
     assert refusals(["gone"]) == ()
 
 
 def test_only_this_boot_is_asked_for() -> None:
     journal = Journal({"a": ""})
-    read_refusals(Host(run=journal), ["a"], SIGNS)
+    read_refusals(Host(run=journal), ["a"], REFUSAL)
     assert journal.asked[0][:3] == ["journalctl", "--boot", "--unit=a"]
 
 

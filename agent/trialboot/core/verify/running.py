@@ -12,6 +12,7 @@ from trialboot.core.verify.cni import (
     HOLDERS,
     KERNEL_KEEPS,
     PROFILES,
+    PROGRAM_REFUSED,
     PROGRAMS,
     owner_of,
     profiles_of,
@@ -25,6 +26,13 @@ from trialboot.core.verify.facts import (
     Unit,
     UnitState,
     or_empty,
+)
+from trialboot.core.verify.refusals import (
+    LASTING_SECONDS,
+    QUIET_SECONDS,
+    RefusalStreak,
+    best_quotes,
+    kind_of,
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer, Finding, check_of
 
@@ -80,35 +88,92 @@ def agent_check(promise: CniPromise, cni: Cni, pin: tuple[str, ...] = ()) -> Che
     A decisive refusal is conclusive if its agent was restarted repeatedly and does not stay up. An
     agent that is merely not up yet fails only at the deadline. One that is up has to show that it
     stays up, if need be beyond the deadline.
+
+    An agent may also stay up and retry for ever. So a decisive refusal that is new in this boot
+    leaves the check undecided until it ends, and is conclusive once it has lasted.
     """
     if isinstance(cni.agents, Unknown):
         undecided = [f"CNI agents: {cni.agents.why}"] if promise.agents else []
         return check_of(CheckName.AGENTS, undecided=undecided, idle=_none_known(promise.agents))
     replaced = _is_replaced(promise, cni)
-    failed, young, notes, proven = [], [], [], False
+    failed, unsettled, notes, proven = [], [], [], False
     for name in promise.agents:
         subject = f"agent: {name}"
         processes = [agent for agent in cni.agents if agent.name == name]
-        restarts = max((agent.restarts or 0 for agent in processes), default=0)
-        refusals = [line for agent in processes for line in agent.refusals]
-        trouble = _trouble(name, processes, restarts)
-        if trouble and refusals and restarts >= RESTARTS_THAT_PROVE:
-            proven = proven or any(DECISIVE.search(line) for line in refusals)
-            failed.append(Finding(subject, trouble))
-            failed += [Finding(subject, f"the kernel refused {name}: {r}") for r in refusals]
+        trouble = _trouble(name, processes, _restarts(processes))
+        ongoing = [] if replaced else _ongoing_refusals(promise, processes)
+        reasons, is_proven = _refusal_failure(promise, name, processes, trouble, ongoing)
+        if reasons:
+            proven = proven or is_proven
+            failed += [Finding(subject, reason) for reason in reasons]
             continue
+        recent = best_quotes(one.quote for one in ongoing)
+        unsettled += [f"the kernel has just refused {name}: {line}" for line in recent]
         if trouble and replaced and not is_line_named(subject, pin):
             notes.append(f"{trouble} (another CNI is configured now)")
         elif trouble:
             failed.append(Finding(subject, trouble))
         elif max((agent.age for agent in processes), default=STEADY_SECONDS) < STEADY_SECONDS:
-            young.append(f"{name} has just started")
-        notes += [f"{name} once said: {line}" for line in refusals]
+            unsettled.append(f"{name} has just started")
+        notes += [f"{name} once said: {line}" for line in _quotes(processes) if line not in recent]
     up = {f"agent: {agent.name}" for agent in cni.agents if agent.age > 0}
-    may_recover = bool(failed or young) and all(finding.subject in up for finding in failed)
+    may_recover = bool(failed or unsettled) and all(finding.subject in up for finding in failed)
     idle = _none_known(promise.agents)
-    check = check_of(CheckName.AGENTS, failed, notes, young, conclusive=proven, idle=idle)
+    check = check_of(CheckName.AGENTS, failed, notes, unsettled, conclusive=proven, idle=idle)
     return replace(check, may_recover=may_recover)
+
+
+def _restarts(processes: Sequence[Agent]) -> int:
+    return max((agent.restarts or 0 for agent in processes), default=0)
+
+
+def _quotes(processes: Sequence[Agent]) -> list[str]:
+    return [line for agent in processes for line in agent.refusals]
+
+
+def _refusal_failure(
+    promise: CniPromise,
+    name: str,
+    processes: Sequence[Agent],
+    trouble: str,
+    ongoing: Sequence[RefusalStreak],
+) -> tuple[list[str], bool]:
+    """Return the reasons why refusals make an agent fail, and whether they are conclusive."""
+    quotes = _quotes(processes)
+    if trouble and quotes and _restarts(processes) >= RESTARTS_THAT_PROVE:
+        harmless = {"", *_usual_refusals(promise, name)}
+        reasons = [trouble, *(f"the kernel refused {name}: {line}" for line in quotes)]
+        return reasons, any(kind_of(line) not in harmless for line in quotes)
+    lasting = best_quotes(one.quote for one in ongoing if one.lasted >= LASTING_SECONDS)
+    return [f"the kernel keeps refusing {name}: {line}" for line in lasting], True
+
+
+def _usual_refusals(promise: CniPromise, name: str) -> set[str]:
+    """Return the kinds of refusal that an agent logged on the last sound boot, too."""
+    return {kind for agent, kind in promise.refusals or () if agent == name}
+
+
+def _ongoing_refusals(promise: CniPromise, processes: Sequence[Agent]) -> list[RefusalStreak]:
+    """Return the refusals that an agent still logs, and did not log on the last sound boot.
+
+    Nothing is known of that boot's log if its contract is too old, or the agent has a new image.
+    """
+    if promise.refusals is None:
+        return []
+    return [
+        streak
+        for agent in processes
+        for streak in agent.streaks
+        if streak.ago <= QUIET_SECONDS
+        and streak.kind not in _usual_refusals(promise, agent.name)
+        and not _has_new_image(promise, agent)
+    ]
+
+
+def _has_new_image(promise: CniPromise, agent: Agent) -> bool:
+    """Return whether an agent's image is known to differ from those in the contract."""
+    before = {image.rpartition("@")[2] for name, image in promise.images if name == agent.name}
+    return bool(before and agent.image) and agent.image.rpartition("@")[2] not in before
 
 
 def _none_known(agents: Sequence[object]) -> str:
@@ -127,7 +192,7 @@ def refusals_of_missing(checks: Sequence[Check], cni: Cni) -> tuple[str, ...]:
         f"the kernel refused {agent.name}: {line}"
         for agent in or_empty(cni.agents)
         for line in agent.refusals
-        if DECISIVE.search(line)
+        if PROGRAM_REFUSED.search(line)
         and (_names_any(line, missing) or _explains(line, _own_programs(agent.name, missing)))
     )
 

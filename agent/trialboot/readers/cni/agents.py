@@ -105,13 +105,15 @@ class _Agents:
     ) -> Agent:
         logs = pods.read_logs(pod, container.name, self._boot)
         starts = pods.read_starts(self._host, pod, container.name, self._boot)
+        refusals, streaks = read_log_refusals(self._host, logs, self._boot)
         return Agent(
             name=name,
             age=age,
             restarts=pods.count_restarts(logs, starts),
             image=container.image,
-            refusals=read_log_refusals(self._host, logs, self._boot),
+            refusals=refusals,
             pod=pod.uid,
+            streaks=streaks,
         )
 
 

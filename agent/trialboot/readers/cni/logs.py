@@ -1,4 +1,4 @@
-"""Reads log lines about refusals by the kernel: evidence that is shown with a failing check."""
+"""Reads refusals by the kernel from the logs of containers, and from the kernel's own log."""
 
 import errno
 import json
@@ -12,11 +12,17 @@ from typing import Final
 from trialboot.core.errors import HostError
 from trialboot.core.regex import regex
 from trialboot.core.verify.cni import REFUSAL, SPLAT
+from trialboot.core.verify.refusals import (
+    MAX_QUOTES,
+    RefusalStreak,
+    best_quotes,
+    quote_of,
+    streaks_of,
+)
 from trialboot.host.door import Host
 from trialboot.host.reading import printable, read_tail
 from trialboot.readers.cni.pods import Log, ThisBoot
 
-_MAX_LINES: Final = 3
 _NEWEST: Final = 2
 _TAIL: Final = 256 << 10
 _DOCKER: Final = regex(r"(?:/(?!\.\.?/)[^/]+)+/containers/([0-9a-f]{64})/\1-json\.log")
@@ -26,19 +32,25 @@ _TIMESTAMP: Final = regex(
 )
 
 
-def read_log_refusals(host: Host, logs: Sequence[Log], boot: ThisBoot) -> tuple[str, ...]:
-    """Return the newest lines about a refusal, from the ends of a container's newest logs."""
-    lines: list[str] = []
+def read_log_refusals(
+    host: Host, logs: Sequence[Log], boot: ThisBoot
+) -> tuple[tuple[str, ...], tuple[RefusalStreak, ...]]:
+    """Return the refusals at the ends of a container's newest logs: quotes, and their streaks."""
+    found: list[tuple[float | None, str]] = []
     for log in [log for log in reversed(logs) if log.this_boot][:_NEWEST]:
         with suppress(OSError):
-            lines += parse_refusals(_tail(host, log.path).decode(errors="replace"), boot)
-    return tuple(dict.fromkeys(lines))[:_MAX_LINES]
+            found += parse_refusals(_tail(host, log.path).decode(errors="replace"), boot)
+    dated = ((at, quote) for at, quote in found if at is not None and boot.includes(at))
+    streaks = streaks_of((boot.now - at, quote) for at, quote in dated)
+    return best_quotes(quote for _, quote in found), streaks
 
 
-def parse_refusals(text: str, boot: ThisBoot) -> list[str]:
-    """Return the matching lines of this boot, the newest first, without the runtime's prefix."""
-    entries = [_parse_line(line) for line in text.splitlines() if REFUSAL.search(line)]
-    return [printable(line) for at, line in reversed(entries) if at is None or at >= boot.began]
+def parse_refusals(text: str, boot: ThisBoot) -> list[tuple[float | None, str]]:
+    """Return the time and the quote of each refusal of this boot, the newest first."""
+    entries = [_parse_line(line) for line in text.split("\n") if REFUSAL.search(line)]
+    current = ((at, line) for at, line in reversed(entries) if at is None or at >= boot.began)
+    quotes = ((at, printable(quote_of(line))) for at, line in current)
+    return [(at, quote) for at, quote in quotes if quote]
 
 
 def read_splats(host: Host) -> tuple[str, ...]:
@@ -52,8 +64,9 @@ def read_splats(host: Host) -> tuple[str, ...]:
         log = host.run(["journalctl", *options, "--no-pager", "--quiet"])
     except HostError:
         return ()
-    lines = [printable(line) for line in log.splitlines() if SPLAT.search(line)]
-    return tuple(dict.fromkeys(reversed(lines)))[:_MAX_LINES]
+    matches = filter(None, map(SPLAT.search, reversed(log.splitlines())))
+    quotes = (printable(match.string[match.start() :]) for match in matches)
+    return tuple(dict.fromkeys(quotes))[:MAX_QUOTES]
 
 
 def _tail(host: Host, path: str) -> bytes:

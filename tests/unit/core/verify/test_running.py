@@ -6,6 +6,7 @@ import pytest
 
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cni import DECISIVE, REFUSAL
+from trialboot.core.verify.contract import CniPromise, cni_seen
 from trialboot.core.verify.facts import (
     Agent,
     Cni,
@@ -15,7 +16,9 @@ from trialboot.core.verify.facts import (
     UnitState,
     or_empty,
 )
+from trialboot.core.verify.refusals import streaks_of
 from trialboot.core.verify.running import (
+    agent_check,
     first_agents_check,
     is_ill,
     process_check,
@@ -38,6 +41,7 @@ def ill(state: UnitState, often: str = "") -> str:
 
 
 REFUSED = f"the kernel refused it: {LINE}"
+MARK = "Extension MARK revision 0 not supported"
 ACTIVATING, FAILED = UnitState.ACTIVATING, UnitState.FAILED
 Found = tuple[CheckAnswer, tuple[str, ...], bool]
 """Answer, reasons, proof."""
@@ -118,6 +122,13 @@ def test_every_state_of_a_service_is_well_or_ill() -> None:
         ("Extension MARK revision 0 not supported, missing kernel module?", True),
         ("bpf_set_retval#187: R1 is not a scalar", True),
         ("program cil_from_netdev: load program: cannot allocate memory", False),
+        ("Verifier error: program cil_to_host: load program: cannot allocate memory", False),
+        (r'output="ip6tables-restore: unknown option \"--set-mark\""', True),
+        ("Warning: Extension statistic revision 0 not supported, missing kernel module?", True),
+        ("Couldn't load match `comment':No such file or directory", True),
+        ("Error: Could not process rule: Operation not supported", True),
+        ("ipset v7.11: Kernel and userspace incompatible: settype hash:ip", True),
+        ("Kernel error received: set type not supported", True),
         ("load program: permission denied", False),
         ("failed to probe socket filter", False),
         ("Argument list too long", False),
@@ -163,6 +174,7 @@ MISSING: dict[str, tuple[str, str, tuple[str, ...], str, bool]] = {
         ("role: dev:eth0|skb|ingress|tcni_from_nic",), "roles", False
     ),
     "words that prove nothing": ("cilium-agent", "failed to probe", BARE_PODS, "pods", False),
+    "a refused rule": ("cilium-agent", MARK, BARE_PODS, "pods", False),
     "the program of another CNI": ("calico-node", LINE, BARE_PODS, "pods", False),
     "no program is missing": ("cilium-agent", LINE, ("link: eth0",), "links", False),
     "nothing is missing": ("cilium-agent", LINE, (), "roles", False),
@@ -177,6 +189,74 @@ def test_a_refusal_explains_the_programs_that_are_missing(name: str) -> None:
     )
     found = refusals_of_missing((Check(name=check, answer=CheckAnswer.FAIL, broken=broken),), cni)
     assert found == ((f"the kernel refused {agent}: {line}",) if explains else ())
+
+
+# --- an agent that stays up, and is refused ------------------------------------------------------
+
+QUOTE = f"{MARK}, missing kernel module?"
+CALICO_HERE = CniConfiguration(path="10.conflist", plugins=("calico",), digest="")
+CLEAN = CniPromise(
+    plugins=("calico",), agents=("calico-node",), images=(("calico-node", "a@1"),), refusals=()
+)
+USUAL = replace(CLEAN, refusals=(("calico-node", MARK),))
+
+
+def refused(*ago: float, image: str = "a@1", age: float = 500.0, restarts: int = 0) -> Cni:
+    """Return a CNI whose agent has logged a refusal so many seconds ago."""
+    streaks = streaks_of((seconds, QUOTE) for seconds in ago)
+    agent = Agent(
+        name="calico-node", age=age, restarts=restarts, image=image, refusals=(QUOTE,),
+        streaks=streaks,
+    )  # fmt: skip
+    return Cni(configuration=CALICO_HERE, agents=(agent,))
+
+
+KEEPS = Check(
+    name="agents", answer=CheckAnswer.FAIL, broken=("agent: calico-node",), conclusive=True,
+    reasons=(f"the kernel keeps refusing calico-node: {QUOTE}",), may_recover=True,
+)  # fmt: skip
+JUST = Check(
+    name="agents", answer=CheckAnswer.NO_VERDICT, may_recover=True,
+    reasons=(f"the kernel has just refused calico-node: {QUOTE}",),
+)  # fmt: skip
+ONCE = Check(name="agents", answer=CheckAnswer.PASS, notes=(f"calico-node once said: {QUOTE}",))
+STAYS_UP: dict[str, tuple[CniPromise, Cni, Check]] = {
+    "it goes on": (CLEAN, refused(0, 30, 55), KEEPS),
+    "it has not lasted yet": (CLEAN, refused(0, 30, 54), JUST),
+    "once, and a retry may still come": (CLEAN, refused(60), JUST),
+    "once, and no more": (CLEAN, refused(61), ONCE),
+    "for long, and then it recovered": (CLEAN, refused(61, 100, 150), ONCE),
+    "twice, far apart": (CLEAN, refused(1, 400), JUST),
+    "the last sound boot logged it too": (USUAL, refused(0, 60), ONCE),
+    "that boot logged another": (
+        replace(CLEAN, refusals=(("calico-node", "Verifier error"),)), refused(0, 60), KEEPS
+    ),
+    "another agent logged it": (
+        replace(CLEAN, refusals=(("kube-proxy", MARK),)), refused(0, 60), KEEPS
+    ),
+    "the contract is too old to know": (replace(CLEAN, refusals=None), refused(0, 60), ONCE),
+    "a new image": (CLEAN, refused(0, 60, image="a@2"), ONCE),
+    "the same image from a mirror": (CLEAN, refused(0, 60, image="b@1"), KEEPS),
+    "its image is not known": (CLEAN, refused(0, 60, image=""), KEEPS),
+    "its image was not known": (
+        replace(CLEAN, images=(("kube-proxy", "k@3"),)), refused(0, 60), KEEPS
+    ),
+    "another CNI is configured": (replace(CLEAN, plugins=("flannel",)), refused(0, 60), ONCE),
+    "learned from the same log": (cni_seen(refused(0, 60)), refused(0, 60), ONCE),
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("name", STAYS_UP)
+def test_a_new_refusal_counts_while_it_goes_on(name: str) -> None:
+    promise, cni, check = STAYS_UP[name]
+    assert agent_check(promise, cni) == check
+
+
+def test_a_refusal_of_the_last_sound_boot_does_not_explain_a_crash_loop() -> None:
+    looping = refused(0, age=5.0, restarts=3)
+    new, usual = agent_check(CLEAN, looping), agent_check(USUAL, looping)
+    assert (new.answer, new.conclusive) == (CheckAnswer.FAIL, True)
+    assert (usual.answer, usual.conclusive) == (CheckAnswer.FAIL, False)
 
 
 # --- a trial before which nothing was learned ----------------------------------------------------

@@ -19,6 +19,7 @@ from tests.unit.readers.cni.nodes import (
 )
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.facts import Agent
+from trialboot.core.verify.refusals import streaks_of
 from trialboot.readers.cni.agents import read_agents
 from trialboot.readers.cni.inventory import read_cni
 
@@ -112,7 +113,7 @@ def test_under_crio_the_image_has_its_digest(node: Node) -> None:
     node.log(pod, "ovnkube-controller", 8)
     agent = only(node)
     assert (agent.image, agent.restarts) == ("quay.io/ovn@sha256:1", 1)
-    assert agent.refusals == ('level=fatal msg="attaching: BPF program is too large"',)
+    assert agent.refusals == ("BPF program is too large",)
 
 
 def test_a_crash_loop_is_seen_between_two_runs(node: Node) -> None:
@@ -122,7 +123,7 @@ def test_a_crash_loop_is_seen_between_two_runs(node: Node) -> None:
     agent = only(node)
     assert (agent.name, agent.age, agent.restarts) == ("cilium-agent", 0.0, 3)
     assert agent.pod == CILIUM
-    assert agent.refusals == ('level=fatal msg="attaching: BPF program is too large"',)
+    assert agent.refusals == ("BPF program is too large",)
 
 
 def test_logs_that_the_kubelet_removed_are_made_up_for_by_its_own_files(node: Node) -> None:
@@ -178,12 +179,14 @@ def test_docker_s_logs_are_read_through_the_kubelet_s_links(node: Node) -> None:
     for number, at in ((0, BEGAN - 60), (1, BEGAN + 60), (2, BEGAN + 90)):
         (folder / f"{number}.log").symlink_to(target)
         os.utime(folder / f"{number}.log", (at, at), follow_symlinks=False)
+    quote = "Extension MARK revision 0 not supported, missing kernel module?"
     assert only(node) == Agent(
         name="kube-proxy",
         age=500.0,
         restarts=1,
         image="k8s.gcr.io/kube-proxy@sha256:02",
-        refusals=("Extension MARK revision 0 not supported, missing kernel module?",),
+        refusals=(quote,),
+        streaks=streaks_of([(60.0, quote)]),
         pod=CILIUM,
     )
 
@@ -294,6 +297,15 @@ def test_a_huge_log_is_read_at_its_end_alone(node: Node) -> None:
     (line,) = only(node).refusals
     assert line.startswith("failed to probe [2J xxx")
     assert len(line) == 300
+
+
+def test_a_streak_spans_both_logs_and_counts_only_lines_with_a_time_of_this_boot(
+    node: Node,
+) -> None:
+    line = "2024-05-01T{}Z stderr F Verifier error\n".format
+    node.log(POD, "cilium-agent", 0, line("09:59:00") + line("11:00:00") + "Verifier error\n")
+    node.log(POD, "cilium-agent", 1, line("09:59:50"))
+    assert [(one.ago, one.lasted) for one in only(node).streaks] == [(10, 50)]
 
 
 def test_no_more_than_three_lines_of_the_newest_two_logs_are_kept(node: Node) -> None:

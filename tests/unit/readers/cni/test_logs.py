@@ -27,7 +27,8 @@ BOOT = ThisBoot(began=BEGAN, now=NOW.timestamp())
         ("2024-99-01T10:55:00Z stderr F failed to probe", "failed to probe"),
         ('{"log":"failed to probe\\n","time":"2024-05-01T09:55:00Z"}', "failed to probe"),
         ('{"log":"failed to probe","time":"2024-05-01T09:40:00Z"}', None),
-        ('{"log":["failed to probe"]}', '{"log":["failed to probe"]}'),
+        ('{"log":["failed to probe"]}', "failed to probe"),
+        ('{"log":"all is well","time":"2024-05-01T09:55:00Z","x":"failed to probe"}', None),
         ("failed to probe", "failed to probe"),
         ("2024-05-01T09:55:00Z stderr F all is well", None),
     ],
@@ -35,13 +36,13 @@ BOOT = ThisBoot(began=BEGAN, now=NOW.timestamp())
 def test_a_line_is_returned_without_the_runtimes_marks_if_it_is_of_this_boot(
     line: str, text: str | None
 ) -> None:
-    assert parse_refusals(line, BOOT) == ([text] if text else [])
+    assert [quote for _, quote in parse_refusals(line, BOOT)] == ([text] if text else [])
 
 
 def test_the_newest_comes_first() -> None:
     assert parse_refusals("failed to probe 1\nx\nfailed to probe 2\n", BOOT) == [
-        "failed to probe 2",
-        "failed to probe 1",
+        (None, "failed to probe 2"),
+        (None, "failed to probe 1"),
     ]
 
 
@@ -69,6 +70,11 @@ def test_the_newest_lines_of_a_broken_verifier_are_returned_once(tmp_path: Path)
     assert read_splats(journal.host(tmp_path)) == (warning, lines[2])
     assert len(journal.asked) == 1
     assert {"--dmesg", "--boot"} <= set(journal.asked[0])
+
+
+def test_a_long_line_of_the_kernel_is_quoted_from_the_match_on(tmp_path: Path) -> None:
+    journal = Journal(f"{'R1=scalar() ' * 40}verifier bug: not inlined")
+    assert read_splats(journal.host(tmp_path)) == ("verifier bug: not inlined",)
 
 
 def test_a_journal_that_cannot_be_read_is_no_evidence(tmp_path: Path) -> None:

@@ -1,0 +1,104 @@
+"""Replays recorded networks and logs through the sampling loop, with the default settings."""
+
+import json
+from collections.abc import Sequence
+from dataclasses import replace
+from datetime import datetime, timezone
+from pathlib import Path
+
+import pytest
+
+from tests.unit.core.verify.nodes import Node, as_recorded
+from tests.unit.core.verify.recorded import FOLDER
+from tests.unit.core.verify.stories import promise
+from tests.unit.readers.cni import nodes
+from trialboot.config import Config
+from trialboot.core.verify.facts import Observation, or_empty
+from trialboot.core.verify.verdict import Verdict
+from trialboot.core.words import Outcome
+from trialboot.host.door import Host
+from trialboot.readers.cni.agents import read_agents
+from trialboot.verify.verification import verify
+from trialboot.writers import store
+
+LOG = json.loads((FOLDER / "cilium-1.17-refused-log.json").read_text(encoding="utf-8"))
+SENTENCE = (
+    "program cil_from_container: load program: invalid argument: program of this type cannot use "
+    "helper bpf_set_retval#187 (10 line(s) omitted)"
+)
+FIRST_REFUSAL = 54
+"""Seconds from the kernel's start to the first refusal, as measured with Cilium."""
+
+
+class Replay:
+    """A boot whose agent stays up, and logs the same lines again and again."""
+
+    def __init__(self, root: Path, agent: str, lines: Sequence[str], *, every: int) -> None:
+        self.uptime = 10.0
+        self._files = nodes.Node(root)
+        self._agent, self._lines, self._every = agent, lines, every
+        self._host = Host(
+            root=root,
+            run=lambda *_, **__: "",
+            sleep=self._sleep,
+            monotonic=lambda: self.uptime,
+            now=lambda: self._time(self.uptime),
+        )
+        self._files.write("/proc/sys/kernel/random/boot_id", "b1\n")
+        cgroup = nodes.slice_of(nodes.CILIUM, nodes.identity("a"))
+        self._files.process(5, agent, cgroup, age=nodes.UPTIME - self.uptime)
+        self._sleep(0)
+
+    def judge(self, healthy: Node, starting: Node, refused: Node) -> Verdict:
+        """Return the verdict on a network that is `starting` until the first refusal."""
+        # Only a silent gateway would be asked, through this machine's own links.
+        assert all(gateway.answers for gateway in or_empty(healthy.network.gateways))
+        store.save(self._host, store.CONTRACTS, (promise(healthy),))
+
+        def look(host: Host) -> Observation:
+            node = starting if self.uptime < FIRST_REFUSAL else refused
+            others = [one for one in or_empty(node.cni.agents) if one.name != self._agent]
+            agents = (*or_empty(read_agents(host)), *others)
+            return Observation(
+                network=node.network, cni=replace(node.cni, agents=agents), modules=()
+            )
+
+        return verify(self._host, Config(), lambda _: None, look)[0].verdict
+
+    def _sleep(self, seconds: float) -> None:
+        self.uptime += seconds
+        self._files.write("/proc/uptime", f"{self.uptime} 1.0\n")
+        log = "".join(
+            f"{self._time(at).isoformat()} stderr F {line}\n"
+            for at in range(FIRST_REFUSAL, int(self.uptime) + 1, self._every)
+            for line in self._lines
+        )
+        pod = f"kube-system_{self._agent}-1_{nodes.CILIUM}"
+        self._files.log(pod, self._agent, 0, log, at=nodes.BEGAN + self.uptime)
+
+    @staticmethod
+    def _time(uptime: float) -> datetime:
+        return datetime.fromtimestamp(nodes.BEGAN + uptime, timezone.utc)
+
+
+@pytest.mark.parametrize("endpoint", ["pod", "health_endpoint"])
+def test_ciliums_refused_program_is_worse_after_the_settling_time(
+    tmp_path: Path, endpoint: str
+) -> None:
+    healthy = as_recorded("cilium-1.17")
+    boot = Replay(tmp_path, "cilium-agent", LOG[endpoint], every=2)
+    starting, refused = (healthy.less("attachments", place) for place in ("*", "dev:lxc*"))
+    verdict = boot.judge(healthy, starting, refused)
+    assert (verdict.outcome, boot.uptime) == (Outcome.WORSE, 75)
+    assert verdict.reasons[0] == f"the kernel refused cilium-agent: {SENTENCE}"
+    assert sum("bpf_set_retval" in reason for reason in verdict.reasons) == 1
+
+
+def test_kube_proxy_whose_rules_are_refused_is_worse_at_its_third_try(tmp_path: Path) -> None:
+    node = as_recorded("bridge-kube-proxy-refused")
+    lines = [line for agent in or_empty(node.cni.agents) for line in agent.refusals]
+    boot = Replay(tmp_path, "kube-proxy", lines, every=30)
+    verdict = boot.judge(node, node.less("links", "veth*").less("routes", "*cni0*"), node)
+    assert (verdict.outcome, boot.uptime) == (Outcome.WORSE, 115)
+    quote = "Extension statistic revision 0 not supported, missing kernel module?"
+    assert verdict.reasons == (f"the kernel keeps refusing kube-proxy: {quote}",)
