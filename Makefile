@@ -6,7 +6,7 @@ RUN = PYTHONPATH=agent $(PYTHON)
 
 STORIES = TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest --numprocesses=2 --dist=worksteal --capture=tee-sys -v -raR --reruns=2 --only-rerun=InfrastructureError
 
-.PHONY: help run demo rehearse quick test test-deep test-oldest test-machines test-system images test-stories test-arm test-long lint format picture renew bench fleet deb rpm clean set-up
+.PHONY: help run demo rehearse quick test test-deep test-oldest test-machines test-system test-cluster images test-stories test-arm test-long lint format picture renew bench fleet deb rpm clean set-up
 
 help:  ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 22
@@ -46,11 +46,15 @@ test-deep: set-up  ## the tests with thousands of cases: a power cut at each ins
 test-oldest: set-up  ## the tests that need no machine, on Python 3.10 (if one is found) with the oldest libraries
 	@packaging/test-oldest
 
-test-machines: test-system test-stories  ## the tests that need machines: package managers and systemd in Debian roots, a cluster of three; on virtual machines a bad update on Debian 12, a good one on Debian 13, and a rehearsal of the next kernel
+test-machines: test-system test-cluster test-stories  ## the tests that need machines: package managers and systemd in Debian roots, a real cluster of four nodes; on virtual machines a bad update on Debian 12, a good one on Debian 13, and a rehearsal of the next kernel
 
 test-system: set-up
 	$(RUN) -m tests.system.roots
-	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and not long" --numprocesses=2 --dist=worksteal --durations=10 tests/system tests/unit/cluster
+	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and not long" --numprocesses=2 --dist=worksteal --durations=10 --ignore=tests/system/cluster tests/system tests/unit/cluster
+
+# One process: the tests share a cluster.
+test-cluster: set-up  ## a real Kubernetes cluster in containers: a good update, and bad ones side by side
+	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and not long" --durations=10 tests/system/cluster
 
 images test-stories: export TRIALBOOT_GUESTS = bookworm trixie
 

@@ -1,14 +1,14 @@
-"""A node of a cluster in a container: it runs the kernel that its boot loader's files choose."""
+"""A node in a container: it runs the kernel that its boot loader's files choose."""
 
 import json
 import re
 import shutil
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, ClassVar, Final
+from typing import Any, Final
 
 import pytest
 
@@ -21,7 +21,10 @@ from tests.vm import command
 from tests.vm.errors import InfrastructureError
 
 _FILES: Final = Path(__file__).with_name("noderoot")
+_TESTCNI_FILES: Final = Path(__file__).with_name("testcniroot")
 _TESTCNI: Final = _FILES.parents[1] / "vm/guest/rootfs/usr/local/lib/testcni"
+_OUR_UNITS: Final = _FILES.parents[2] / "systemd"
+TOOLS: Final = "/usr/local/lib/testnode"
 _TELLS_KERNEL: Final = {
     "version": "/proc/version",
     "cmdline": "/proc/cmdline",
@@ -46,8 +49,6 @@ deadline_seconds = 90
 interval_seconds = 1
 check_seconds = 100
 """
-ALONE: Final = "etc/trialboot/trialboot.d/alone.toml"
-"""While it is there, a node asks no cluster."""
 _HELD: Final = "srv/held"
 _HOLD: Final = f"while [ -e /{_HELD} ]; do sleep 0.1; done"
 
@@ -68,13 +69,27 @@ class Booted:
 class Node:
     """A container that is started again as GRUB would start its host."""
 
-    TOOLS: ClassVar[str] = "/usr/local/lib/testnode"
-
-    def __init__(self, place: Path, folder: Path, name: str, switch: Switch) -> None:
+    def __init__(
+        self,
+        place: Path,
+        folder: Path,
+        name: str,
+        switch: Switch,
+        *,
+        options: Sequence[str] = (),
+        runs_containers: bool = False,
+    ) -> None:
         self.name = name
         self.place = place
         self.machine = Machine(
-            place, folder, may_bpf=True, uptime=_UPTIME, name=name, switch=switch
+            place,
+            folder,
+            may_bpf=True,
+            uptime=_UPTIME,
+            name=name,
+            switch=switch,
+            options=options,
+            runs_containers=runs_containers,
         )
         self.boots = 0
         """How often it has booted."""
@@ -101,20 +116,6 @@ class Node:
             assert time.monotonic() < end, f"{self.name} does not go down"
             time.sleep(0.1)
 
-    @property
-    def has_kubelet(self) -> bool:
-        return self._is_there("run/kubelet")
-
-    @property
-    def has_network(self) -> bool:
-        return self._is_there("run/cni-is-ready")
-
-    def _is_there(self, path: str) -> bool:
-        try:
-            return (self.machine.inside() / path).exists()
-        except OSError:  # it is going down
-            return False
-
     def state(self) -> dict[str, Any]:
         """Read the state file; empty while it does not speak of this boot."""
         run = self.machine.inside() / "run"
@@ -134,8 +135,11 @@ class Node:
         """Keep the trials of this node from their verdict: a check of the operator's waits."""
         Installed(self.place).add_check("required.d/hold", _HOLD)
         (self.place / _HELD).touch()
-        yield
-        (self.place / _HELD).unlink()
+        try:
+            yield
+        finally:
+            (self.place / _HELD).unlink()
+            (self.place / "etc/trialboot/checks.d/required.d/hold").unlink()
 
     def install(self, *packages: str) -> None:
         self.machine.run(apt("install", *packages), timeout=120)
@@ -170,27 +174,40 @@ def _play_grub(place: Path) -> Booted:
 
 
 @contextmanager
-def furnished(installed: Path, folder: Path) -> Iterator[Path]:
-    """Lend a root with trialboot, GRUB's menu, a kernel, the test CNI and a kubelet."""
+def bootable(installed: Path, folder: Path, files: Path) -> Iterator[Path]:
+    """Lend a root with GRUB's menu, a kernel, and a tree of files whose services are enabled."""
     with roots.copy(installed, folder / "copy") as place, _with_boot(place, folder):
         # An upgrade of GRUB leaves ours alone.
         divert = ("dpkg-divert", "--quiet", "--local", "--rename", "--add", "/usr/sbin/grub-probe")
         roots.chroot_run(place, divert)
-        shutil.copytree(_FILES, place, dirs_exist_ok=True)
-        shutil.copytree(_TESTCNI, place / "usr/local/lib/testcni")
-        shutil.copy(place / "usr/bin/sleep", place / f"{Node.TOOLS[1:]}/kubelet")
-        units = place / "etc/systemd/system"
-        for unit in (_FILES / "etc/systemd/system").glob("*.service"):
-            roots.chroot_run(place, ("systemctl", "enable", unit.name))
-        told = ((name, at) for name, at in _TELLS_KERNEL.items() if Path(at).exists())
-        binds = (f"BindReadOnlyPaths=/run/played/{name}:{at}\n" for name, at in told)
-        drop_in = "".join(("[Service]\n", *binds))
-        for ours in ("trialboot-.service.d", "trialbootd.service.d"):
-            (units / ours).mkdir()
-            (units / ours / "played-boot.conf").write_text(drop_in)
+        for tree in (_FILES, files):
+            shutil.copytree(tree, place, dirs_exist_ok=True)
+            services = [unit.name for unit in tree.glob("etc/systemd/system/*.service")]
+            roots.chroot_run(place, ("systemctl", "enable", *services))
+        _show_played_boot_to_our_units(place)
         (place / "boot/grub").mkdir()
         (place / "usr/lib/firmware").mkdir()
         Installed(place).apt("install", f"linux-image-{toys.KERNELS[0]}")
+        yield place
+
+
+def _show_played_boot_to_our_units(place: Path) -> None:
+    """Bind the played boot into the /proc that each unit of trialboot has of its own."""
+    told = ((name, at) for name, at in _TELLS_KERNEL.items() if Path(at).exists())
+    binds = (f"BindReadOnlyPaths=/run/played/{name}:{at}\n" for name, at in told)
+    drop_in = "".join(("[Service]\n", *binds))
+    for unit in _OUR_UNITS.glob("trialboot*.service"):
+        # Such a /proc has none of these files, and the unit would not start.
+        if "\nProcSubset=pid\n" not in unit.read_text():
+            write(place, f"etc/systemd/system/{unit.name}.d/played-boot.conf", drop_in)
+
+
+@contextmanager
+def furnished(installed: Path, folder: Path) -> Iterator[Path]:
+    """Lend a bootable root with the test CNI, for tests that need no cluster."""
+    with bootable(installed, folder, _TESTCNI_FILES) as place:
+        shutil.copytree(_TESTCNI, place / "usr/local/lib/testcni")
+        shutil.copy(place / "usr/bin/sleep", place / f"{TOOLS[1:]}/kubelet")
         yield place
 
 
@@ -219,7 +236,7 @@ def proven(joining: Path, folder: Path) -> Iterator[Path]:
     """Lend an armed node that has learned its contract and has a known-good, switched off."""
     with copied(joining, folder) as place, Switch() as switch:
         Installed(place).hasten("contract", 5.0)
-        write(place, ALONE, "node.enabled = false\n")  # it joins no cluster yet
+        write(place, "etc/trialboot/trialboot.d/alone.toml", "node.enabled = false\n")
         with running(place, folder, "proven", switch, 9) as node:
             node.machine.wait_for(("trialboot", "status"), "known-good: 6", timeout=120)
             node.machine.wait_for(("trialboot", "contract"), "agent: cilium-agent")

@@ -1,6 +1,5 @@
 """What all tests with real package managers and a real systemd share."""
 
-import ctypes
 import os
 import shutil
 from collections.abc import Callable, Iterator
@@ -14,11 +13,9 @@ import pytest
 from tests.system import roots, toys
 from tests.system.nspawn import Machine
 from tests.system.packages import Installed
-from tests.vm import command
 from tests.vm.errors import InfrastructureError
 from tests.vm.node import build_package
 
-_CLONE_NEWNS = 0x00020000
 PACKAGE = "/srv/trialboot.deb"
 OLDER = "/srv/trialboot-older.deb"
 
@@ -46,10 +43,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 def private_mounts(tmp_path_factory: pytest.TempPathFactory) -> None:
     """Give this run mounts of its own: they go with it, however it ends."""
     roots.require()
-    libc = ctypes.CDLL(None, use_errno=True)
-    if libc.unshare(_CLONE_NEWNS):
-        pytest.skip(f"no mounts of our own here: {os.strerror(ctypes.get_errno())}")
-    command.output("mount", "--make-rprivate", "/")
+    roots.make_mounts_private()
     folder = tmp_path_factory.mktemp("overlay")
     (folder / "original").mkdir()
     try:

@@ -1,16 +1,17 @@
-"""A real API server on loopback: kube-apiserver with its etcd, and kubectl for who administers it.
+"""A real API server: kube-apiserver with its etcd, and kubectl for who administers it.
 
-The programs come from conda-forge by micromamba, once, into the cache. Nothing else of a cluster
-runs: no controller, no scheduler, no kubelet.
+The programs of Kubernetes come from conda-forge by micromamba, once, into the cache.
+`tests.system.cluster` builds a whole cluster around this server.
 """
 
+import hashlib
 import http.client
 import json
 import shutil
 import socket
 import ssl
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any, Final
@@ -20,33 +21,70 @@ import pytest
 from tests.fakes import kubelet, pki
 from tests.fakes.pki import PKI
 from tests.system.madeonce import made_once
+from tests.system.switch import SERVER, Switch
 from tests.vm import command
 from tests.vm.image import cache
 
 _VERSION: Final = "1.34"
-_PACKAGES: Final = (f"kubernetes-server={_VERSION}", f"kubernetes-client={_VERSION}", "etcd")
-_PROGRAMS: Final = ("etcd", "kube-apiserver", "kubectl")
+_PACKAGES: Final = (
+    *(f"kubernetes-{part}={_VERSION}" for part in ("server", "node", "client")),
+    *("etcd", "coredns"),
+)
+_PROGRAMS: Final = (
+    *("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl"),
+    *("kubelet", "kube-proxy", "coredns"),
+)
+_SERVICE_NAMES: Final = f"""\
+[apiserver]
+basicConstraints = critical, CA:false
+extendedKeyUsage = serverAuth
+subjectAltName = IP:127.0.0.1, IP:{SERVER}, IP:10.96.0.1, DNS:kubernetes
+"""
+"""A section for openssl: pods know the server by the address of its Service."""
 MANIFEST: Final = Path(__file__).parents[2] / "packaging/kubernetes/fleet.yaml"
 _SECONDS: Final = 300.0
 """The most that a start takes, or one command, on a machine that is busy with others."""
+_ALONE: Final = (
+    "--bind-address=127.0.0.1",
+    "--external-hostname=localhost",
+    "--endpoint-reconciler-type=none",
+    # Nobody makes the accounts that it wants for pods.
+    "--disable-admission-plugins=ServiceAccount",
+)
+"""The options of a server without controllers and nodes."""
 
 
 class KubeServer:
     """A server that runs, and its administrator."""
 
-    def __init__(self, keys: PKI, port: int, folder: Path) -> None:
+    def __init__(self, keys: PKI, port: int, folder: Path, switch: Switch | None) -> None:
+        address = SERVER if switch else "127.0.0.1"
         self.keys = keys
-        self.url = f"https://127.0.0.1:{port}"
+        self.url = f"https://{address}:{port}"
         self.programs = folder
+        self.admin_config = keys.folder / "admin.conf"
+        self._switch = switch
+        self.enter = switch.enter if switch else ()
+        """Words before a command that is to reach it."""
         context = ssl.create_default_context(cafile=str(keys.ca))
         context.load_cert_chain(*keys.pair("admin"))
-        self.line = http.client.HTTPSConnection(
-            "127.0.0.1", port, timeout=_SECONDS, context=context
-        )
+        self.line = http.client.HTTPSConnection(address, port, timeout=_SECONDS, context=context)
+
+    def kubectl_words(self) -> tuple[str, ...]:
+        return (*self.enter, str(self.programs / "kubectl"), f"--kubeconfig={self.admin_config}")
 
     def kubectl(self, *words: str | Path) -> str:
-        config = f"--kubeconfig={self.keys.folder / 'admin.conf'}"
-        return command.output(self.programs / "kubectl", config, *words, timeout=_SECONDS)
+        return command.output(*self.kubectl_words(), *words, timeout=_SECONDS)
+
+    @contextmanager
+    def running(self, program: str, options: Sequence[str], logs: Path) -> Iterator[None]:
+        """Run a program of the control plane in the server's network."""
+        words = [*self.enter, str(self.programs / program), *options]
+        with command.start(words, logs / f"{program}.log") as process:
+            try:
+                yield
+            finally:
+                process.kill()
 
     def ask(
         self,
@@ -64,6 +102,8 @@ class KubeServer:
             return self._exchange(method, path, sent, every)
 
     def _exchange(self, method: str, path: str, *sent: Any) -> tuple[int, Any]:
+        if self._switch and self.line.sock is None:
+            self._switch.do(self.line.connect)
         try:
             self.line.request(method, path, *sent)
             answer = self.line.getresponse()
@@ -77,13 +117,19 @@ class KubeServer:
 
 def folder() -> Path:
     """Return where the programs are, once they are fetched."""
-    return cache() / f"kubernetes-{_VERSION}"
+    key = hashlib.sha256(" ".join((*_PACKAGES, *_PROGRAMS)).encode()).hexdigest()[:16]
+    return cache() / f"kubernetes-{key}"
+
+
+def programs() -> Path:
+    """Return the folder of the programs, fetched first where the cache has none."""
+    return made_once(folder().name, _fetch)
 
 
 def _fetch(into: Path) -> None:
     micromamba = shutil.which("micromamba")
     if micromamba is None:
-        pytest.skip("no real API server: micromamba, which would fetch it, is not installed")
+        pytest.skip("no real Kubernetes: micromamba, which would fetch it, is not installed")
     whole, packages = into / "whole", into / "packages"
     words = ("create", "--yes", "--prefix", whole, "--channel", "conda-forge")
     command.output(micromamba, *words, "--root-prefix", packages, *_PACKAGES, timeout=600)
@@ -94,15 +140,20 @@ def _fetch(into: Path) -> None:
 
 
 @contextmanager
-def kube_server(place: Path) -> Iterator[KubeServer]:
-    """Run a server whose cluster has the objects of the fleet's manifest."""
-    keys, port = pki.make(place / "pki"), _free_port()
+def kube_server(
+    place: Path, switch: Switch | None = None, options: Sequence[str] = _ALONE
+) -> Iterator[KubeServer]:
+    """Run a server with the objects of the fleet's manifest, on loopback or on a switch."""
+    keys, port = pki.make(place / "pki"), 6443 if switch else _free_port()
+    with (keys.folder / "pki.cnf").open("a") as settings:
+        settings.write(_SERVICE_NAMES)
+    keys.issue("server", "/CN=kubernetes", section="apiserver")
     keys.issue("admin", "/O=system:masters/CN=admin")
-    made = KubeServer(keys, port, made_once(folder().name, _fetch))
+    made = KubeServer(keys, port, programs(), switch)
     certificate, key = map(str, keys.pair("admin"))
     cluster = {"server": made.url, "certificate-authority": str(keys.ca)}
     user = {"client-certificate": certificate, "client-key": key}
-    (keys.folder / "admin.conf").write_text(kubelet.kubeconfig(cluster, user))
+    made.admin_config.write_text(kubelet.kubeconfig(cluster, user))
     store = f"http://127.0.0.1:{_free_port()}"
     certificate, key = map(str, keys.server)
     etcd = (
@@ -114,9 +165,6 @@ def kube_server(place: Path) -> Iterator[KubeServer]:
     )
     server = (
         f"--etcd-servers={store}",
-        "--bind-address=127.0.0.1",
-        "--external-hostname=localhost",
-        "--endpoint-reconciler-type=none",
         f"--secure-port={port}",
         f"--client-ca-file={keys.ca}",
         f"--tls-cert-file={certificate}",
@@ -127,15 +175,11 @@ def kube_server(place: Path) -> Iterator[KubeServer]:
         "--service-cluster-ip-range=10.96.0.0/16",
         "--authorization-mode=Node,RBAC",
         "--enable-admission-plugins=NodeRestriction",
-        # Nobody makes the accounts that it wants for pods.
-        "--disable-admission-plugins=ServiceAccount",
+        *options,
     )
     with ExitStack() as stack:
-        for name, options in (("etcd", etcd), ("kube-apiserver", server)):
-            words = [str(made.programs / name), *options]
-            process = command.start(words, place / f"{name}.log")
-            stack.callback(process.wait)
-            stack.callback(process.kill)
+        stack.enter_context(made.running("etcd", etcd, place))
+        stack.enter_context(made.running("kube-apiserver", server, place))
         stack.callback(made.line.close)
         end, answer = time.monotonic() + _SECONDS, None
         while answer != (200, "ok"):

@@ -44,21 +44,26 @@ class Machine:
         uptime: float | None = None,
         name: str = "node-a",
         switch: Switch | None = None,
+        options: Sequence[str] = (),
+        runs_containers: bool = False,
     ) -> None:
         """Give it a root and a folder for its console.
 
         ``uptime`` is what its first process finds the kernel's to be; None: that of this machine.
         With a ``switch`` it has a cable there, which is called host0 inside.
+        ``options`` are those of systemd-nspawn. A machine that ``runs_containers`` gets a group of
+        its own in each hierarchy of control groups, and sees them as this machine has them.
         """
         self.place = place
         self.uptime = uptime
         self.name = name
         self._switch = switch
-        self._powers = BPF if may_bpf else ()
+        self._options = (*(BPF if may_bpf else ()), *options)
+        self._runs_containers = runs_containers
         self.log = folder / "console.log"
         self._nspawn: subprocess.Popen[bytes] | None = None
         self._leader = 0
-        self._group = _ControlGroup()
+        self._group = _ControlGroup(controllers=runs_containers)
 
     def __enter__(self) -> Machine:  # noqa: PYI034  Self came with Python 3.11
         try:
@@ -112,14 +117,14 @@ class Machine:
             # The console of a machine that reads nothing; its name shows in no list.
             *("--keep-unit", "--private-network", f"--machine={self.name}", "--console=pipe"),
             *(self._switch.options if self._switch else ()),
-            *self._powers,
+            *self._options,
         )
         # systemd 258 and newer want this of a host that still has the old control groups.
-        unified = "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1"
+        unified = () if self._runs_containers else ("SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1",)
         network = self._switch.enter if self._switch else ()
         # A process namespace around it: killing the container's manager would spare its processes.
         fence = ("unshare", "--pid", "--mount-proc", "--fork", "--kill-child=KILL", *self._clock())
-        inside = ("sh", "-c", '"$@"; exit $?', "sh", "env", unified, *nspawn)
+        inside = ("sh", "-c", '"$@"; exit $?', "sh", "env", *unified, *nspawn)
         words = self._group.words((*network, *fence, *inside))
         self._nspawn = command.start(words, self.log)
 
@@ -240,14 +245,17 @@ class _ControlGroup:
     """A new group below our own in each hierarchy that systemd uses: v2, or the one of its name.
 
     systemd-nspawn makes «payload» below the group that it is started in: two containers in one
-    group would end each other's processes.
+    group would end each other's processes. With ``controllers`` the hierarchies of v1 count too.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, *, controllers: bool) -> None:
         name = f"trialboot-{os.getpid()}-{next(_NUMBERS)}"
-        self._folders = [place / name for place in _own_groups()]
+        self._folders = [place / name for place in _own_groups(controllers=controllers)]
         for folder in self._folders:
             folder.mkdir()
+            for setting in ("cpuset.cpus", "cpuset.mems"):  # v1 admits no process without them
+                if (folder / "tasks").exists() and (folder / setting).exists():
+                    (folder / setting).write_text((folder.parent / setting).read_text())
 
     def words(self, argv: Sequence[str]) -> list[str]:
         joins = "".join(f'echo $$ >"{folder}/cgroup.procs"; ' for folder in self._folders)
@@ -265,17 +273,18 @@ class _ControlGroup:
                     time.sleep(0.02)
 
 
-def _own_groups() -> list[Path]:
+def _own_groups(*, controllers: bool) -> list[Path]:
     """Find where our own group is mounted, in the hierarchies that matter."""
     groups = {}
     for line in Path("/proc/self/cgroup").read_text().splitlines():
-        _, controllers, path = line.split(":", 2)
-        groups[controllers] = path.lstrip("/")
+        _, names, path = line.split(":", 2)
+        groups[names.partition(",")[0]] = path.lstrip("/")
     found = []
     for line in Path("/proc/self/mounts").read_text().splitlines():
         _, place, kind, options = line.split()[:4]
         if kind == "cgroup2" and "" in groups:
             found.append(Path(place) / groups[""])
-        elif kind == "cgroup" and "name=systemd" in options.split(","):
-            found.append(Path(place) / groups["name=systemd"])
+        elif kind == "cgroup":
+            wanted = groups.keys() if controllers else {"name=systemd"}
+            found += [Path(place) / groups[name] for name in wanted & set(options.split(","))]
     return found

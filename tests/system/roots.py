@@ -3,6 +3,7 @@
 ``python3 -m tests.system.roots`` makes those of all suites and says how it goes.
 """
 
+import ctypes
 import hashlib
 import os
 import shutil
@@ -46,6 +47,7 @@ _RECIPE = (
     # From here on there is no network: apt shall know what is installed, and nothing else.
     '--customize-hook=rm -f "$1"/etc/apt/sources.list "$1"/etc/apt/sources.list.d/*',
 )
+_CLONE_NEWNS = 0x00020000
 _UNUSED_SECONDS = 3 * 86400
 # Settings of this machine's apt that decide whether it reaches its mirror at all.
 _WAYS = (
@@ -109,6 +111,13 @@ def require() -> None:
 def _why_no_namespaces() -> str:
     words = ("unshare", "--mount", "--pid", "--net", "--fork", "true")
     return subprocess.run(words, capture_output=True, text=True, check=False).stderr.strip()
+
+
+def make_mounts_private() -> None:
+    """Give this process mounts of its own: they go with it, however it ends."""
+    if ctypes.CDLL(None, use_errno=True).unshare(_CLONE_NEWNS):
+        pytest.skip(f"no mounts of our own here: {os.strerror(ctypes.get_errno())}")
+    command.output("mount", "--make-rprivate", "/")
 
 
 @contextmanager

@@ -32,9 +32,8 @@ triggered) echo 'made by dracut' >{INITRD} ;;
 *) dpkg-trigger --no-await toy-initrds ;;
 esac"""
 _LOAD = 12
-# Releases of kernels that are never really booted: tests/system/clusternode.py plays that. One of
-# them refuses the programs of the test CNI.
-KERNELS: Final = ("6.12.1-toy", "6.12.2-toy", "6.13.1-toy-refuses", "6.14.1-toy")
+# Releases of kernels that are never really booted: tests/system/clusternode.py plays that.
+KERNELS: Final = ("6.12.1-toy", "6.12.2-toy")
 
 
 @dataclass(frozen=True)
@@ -66,12 +65,12 @@ def toys() -> tuple[Toy, ...]:
             scripts={"postinst": _DRACUT},
         ),
         *(Toy(f"toy-load-{number}") for number in range(_LOAD)),
-        *map(_kernel, KERNELS),
+        *map(kernel, KERNELS),
         Toy("toy-load", depends=", ".join(f"toy-load-{number}" for number in range(_LOAD))),
     )
 
 
-def _kernel(release: str) -> Toy:
+def kernel(release: str) -> Toy:
     """Make a kernel's package, with an empty initrd."""
     return Toy(
         f"linux-image-{release}",
@@ -102,17 +101,22 @@ def file_name(name: str, version: str) -> str:
     return f"{PLACE}/{name}_{version}_all.deb"
 
 
+def pack(toy: Toy, version: str, folder: Path) -> Path:
+    """Build one version of a package into a folder, and return its file."""
+    tree = folder / f"{toy.name}-{version}"
+    file = folder / f"{toy.name}_{version}_all.deb"
+    _write(toy, version, tree)
+    command.output("dpkg-deb", "--root-owner-group", "-Zgzip", "-z1", "--build", tree, file)
+    shutil.rmtree(tree)
+    return file
+
+
 def _build(folder: Path) -> None:
     for old in cache().glob("toys-*"):
         shutil.rmtree(old)
-    trees = folder / "trees"
     for toy in toys():
         for version in VERSIONS:
-            tree = trees / f"{toy.name}-{version}"
-            _write(toy, version, tree)
-            packed = ("--root-owner-group", "-Zgzip", "-z1")
-            command.output("dpkg-deb", *packed, "--build", tree, folder)
-    shutil.rmtree(trees)
+            pack(toy, version, folder)
     write_index(folder)
 
 

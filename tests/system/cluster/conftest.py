@@ -1,0 +1,23 @@
+"""The one cluster that the tests of this folder share. Each test leaves its nodes in service."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.system.cluster import running
+from tests.system.cluster.running import Cluster
+
+
+@pytest.fixture(scope="session")
+def started(package: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    with running.cluster(package, tmp_path_factory.mktemp("cluster")) as made:
+        made.wait_until_settled()
+        yield made
+
+
+@pytest.fixture
+def cluster(started: Cluster) -> Cluster:
+    """The cluster with default settings, all its pods ready, and nodes that take turns."""
+    started.reset()
+    return started

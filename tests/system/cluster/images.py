@@ -1,0 +1,99 @@
+"""The images of the cluster's pods, each one layer made of files of this machine."""
+
+import hashlib
+import io
+import re
+import shutil
+import tarfile
+import tempfile
+from collections.abc import Iterator, Mapping
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from tests.system import kubeserver, roots
+from tests.system.madeonce import made_once
+from tests.vm import command
+
+_PAUSE: Final = """\
+#include <signal.h>
+#include <unistd.h>
+static void end(int number) { _exit(0); }
+int main(void) { signal(SIGTERM, end); for (;;) pause(); }
+"""
+_RESTORE: Final = b"""\
+#!/usr/bin/busybox sh
+if [ -e /faults/iptables-restore ] && [ "$1" != --version ]; then
+    busybox cat /faults/iptables-restore >&2
+    exit 4
+fi
+exec /usr/sbin/xtables-nft-multi iptables-restore "$@"
+"""
+"""iptables-restore, which ends with a played fault's message while there is one."""
+_IPTABLES: Final = "/usr/sbin/xtables-nft-multi"
+_IPTABLES_NAMES: Final = (
+    "iptables",
+    "iptables-save",
+    "ip6tables",
+    "ip6tables-save",
+    "ip6tables-restore",
+)
+
+
+def layers(root: Path) -> dict[str, Path]:
+    """Return each image's layer by the image's name; iptables comes from a Debian root."""
+    made_of = (Path(__file__).read_text(), root.name, kubeserver.folder().name)
+    key = hashlib.sha256("\0".join(made_of).encode()).hexdigest()[:16]
+    folder = made_once(f"pod-images-{key}", partial(_make, root))
+    return {layer.stem: layer for layer in folder.glob("*.tar")}
+
+
+def _make(root: Path, folder: Path) -> None:
+    folder.mkdir()
+    programs = kubeserver.programs()
+    with tempfile.TemporaryDirectory() as name:
+        scratch = Path(name)
+        (scratch / "pause.c").write_text(_PAUSE)
+        command.output("gcc", "-static", "-s", "-o", scratch / "pause", scratch / "pause.c")
+        _pack(folder / "pause.tar", {"/pause": (scratch / "pause").read_bytes()})
+        with roots.copy(root, scratch / "debian") as debian:
+            for program in ("coredns", "kube-proxy"):
+                shutil.copy(programs / program, debian / "usr/bin")
+            busybox = dict(_with_libraries(debian, "/usr/bin/busybox"))
+            page = {"/www/index.html": b"It works.\n", "/usr/bin/timeout": "busybox"}
+            _pack(folder / "busybox.tar", busybox | page)
+            _pack(folder / "coredns.tar", dict(_with_libraries(debian, "/usr/bin/coredns")))
+            _pack(folder / "kube-proxy.tar", busybox | _kube_proxy(debian))
+
+
+def _kube_proxy(debian: Path) -> dict[str, bytes | str]:
+    extensions = (f"/{path.relative_to(debian)}" for path in debian.glob("usr/lib/*/xtables/*"))
+    files: dict[str, bytes | str] = {
+        **dict(_with_libraries(debian, "/usr/bin/kube-proxy", _IPTABLES, *extensions)),
+        **{f"/usr/sbin/{name}": _IPTABLES for name in _IPTABLES_NAMES},
+        "/usr/sbin/iptables-restore": _RESTORE,
+    }
+    return files
+
+
+def _with_libraries(debian: Path, *programs: str) -> Iterator[tuple[str, bytes]]:
+    """Yield path and content of programs of a root, and of the libraries that they load."""
+    said = roots.chroot_run(debian, ("sh", "-c", 'ldd "$@" || :', "sh", *programs))
+    paths = sorted({*programs, *re.findall(r"(/\S+) \(0x", said)})
+    real = roots.chroot_run(debian, ("realpath", *paths)).split()
+    for path, file in zip(paths, real, strict=True):
+        yield path, (debian / file[1:]).read_bytes()
+
+
+def _pack(layer: Path, files: Mapping[str, bytes | str]) -> None:
+    """Write a layer; a string in place of content is the target of a symbolic link."""
+    with tarfile.open(layer, "w") as archive:
+        for path, content in files.items():
+            entry = tarfile.TarInfo(path[1:])
+            entry.mode = 0o755
+            if isinstance(content, str):
+                entry.type, entry.linkname = tarfile.SYMTYPE, content
+                archive.addfile(entry)
+            else:
+                entry.size = len(content)
+                archive.addfile(entry, io.BytesIO(content))

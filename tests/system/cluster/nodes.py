@@ -1,0 +1,97 @@
+"""The cluster's nodes: containers with trialboot, containerd, the kubelet and a bridge CNI."""
+
+import json
+import shutil
+from collections.abc import Iterable, Iterator
+from contextlib import closing, contextmanager
+from pathlib import Path
+from typing import Final
+
+from tests.fakes import kubelet
+from tests.fakes.folder import write
+from tests.system import clusternode, kubeserver, roots, toys
+from tests.system.clusternode import Node
+from tests.system.kubeserver import KubeServer
+from tests.system.packages import Installed
+from tests.system.switch import Switch
+
+_PACKAGES: Final = (
+    *roots.BASE,
+    *("containerd", "runc", "containernetworking-plugins", "python3-grpcio", "busybox"),
+)
+_FILES: Final = Path(__file__).with_name("root")
+_CONTRACT_SECONDS: Final = 30.0
+"""How long agents must have run before a contract is learned, in place of five minutes."""
+_NOT_ON_OVERLAY: Final = "/var/lib/containerd"
+"""The layers of containers are overlays themselves."""
+
+
+def debian() -> Path:
+    """Return the Debian root of the nodes, made first where the cache has none."""
+    return roots.root("bookworm", _PACKAGES)
+
+
+@contextmanager
+def template(package: Path, folder: Path) -> Iterator[Path]:
+    """Lend an armed node that was never switched on, with trialboot from a package's file."""
+    with roots.copy(debian(), folder / "installed") as installed:
+        shutil.copy(package, installed / "srv/trialboot.deb")
+        shutil.copy(kubeserver.programs() / "kubelet", installed / "usr/bin")
+        toys.lay(installed)
+        Installed(installed).apt("update")
+        Installed(installed).apt("install", "/srv/trialboot.deb")
+        Installed(installed).notes()
+        Installed(installed).hasten("contract", _CONTRACT_SECONDS)
+        write(installed, "etc/trialboot/trialboot.d/armed.toml", 'mode = "armed"\n')
+        with clusternode.bootable(installed, folder, _FILES) as place:
+            yield place
+
+
+def number_of(name: str) -> int:
+    """Return N of a node's address 10.0.2.N, and of its pods' 10.244.N.0/24: 11 for n1."""
+    return 10 + int(name.removeprefix("n"))
+
+
+@contextmanager
+def joined(
+    original: Path,
+    folder: Path,
+    server: KubeServer,
+    switch: Switch,
+    *,
+    others: Iterable[str],
+    tunnel: bool,
+) -> Iterator[Node]:
+    """Boot a copy of the template as a node of a cluster, named as its folder."""
+    name, number = folder.name, number_of(folder.name)
+    pods = f"10.244.{number}.0/24"
+    node_object = {"metadata": {"name": name}, "spec": {"podCIDR": pods}}
+    status, answer = server.ask("POST", "/api/v1/nodes", node_object)
+    assert status == 201, answer
+    with clusternode.copied(original, folder) as place:
+        server.keys.issue_node(name, name=name)
+        kubelet.install(place, server.keys, server.url, name=name)
+        write(place, "etc/hostname", f"{name}\n")
+        write(place, "etc/default/uplink", f"ADDRESS=10.0.2.{number}\n")
+        peers = " ".join(str(number_of(other)) for other in others)
+        network = f'OWN={number}\nOTHERS="{peers}"\nTUNNEL={"yes" if tunnel else "no"}\n'
+        write(place, "etc/default/pod-network", network)
+        write(place, "etc/cni/net.d/10-bridge.conflist", _bridge(pods, 1450 if tunnel else 1500))
+        (folder / "containerd").mkdir()
+        options = (
+            f"--bind={folder / 'containerd'}:{_NOT_ON_OVERLAY}",
+            "--system-call-filter=@keyring",
+            "--resolv-conf=off",
+        )
+        write(place, "etc/resolv.conf", "")
+        node = Node(place, folder, name, switch, options=options, runs_containers=True)
+        with closing(node.machine):
+            node.boot()
+            yield node
+
+
+def _bridge(pods: str, mtu: int) -> str:
+    addresses = {"type": "host-local", "subnet": pods, "dataDir": "/run/cni/networks"}
+    bridge = {"type": "bridge", "bridge": "cni0", "isDefaultGateway": True, "hairpinMode": True}
+    plugin = {**bridge, "mtu": mtu, "ipam": addresses}
+    return json.dumps({"cniVersion": "0.4.0", "name": "pods", "plugins": [plugin]})

@@ -1,0 +1,290 @@
+"""A running cluster: what a test does with it and sees of it. Time passes while a test waits."""
+
+import json
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+
+from tests.fakes import kured
+from tests.system import toys
+from tests.system.cluster import images, nodes
+from tests.system.cluster.controlplane import control_plane
+from tests.system.cluster.registry import Registry
+from tests.system.clusternode import TOOLS, Node
+from tests.system.kubeserver import KubeServer
+from tests.system.switch import Switch
+from tests.system.toys import Toy
+
+TRYING: Final = ("n1", "n2", "n3")
+STEADY: Final = "n4"
+"""The node that tries nothing: it has the DNS pods, and answers while the others reboot."""
+_WORKLOADS: Final = Path(__file__).with_name("workloads.yaml")
+_BOARD: Final = "/api/v1/namespaces/trialboot-system/configmaps/trialboot-fleet"
+_MERGE: Final = {"Content-Type": "application/merge-patch+json"}
+_PAUSES: Final = 7
+_LOOK_SECONDS: Final = 1.0
+
+
+class Cluster:
+    """Nodes by their names, their API server and registry, and what was seen, in its order."""
+
+    def __init__(
+        self, folder: Path, server: KubeServer, registry: Registry, members: dict[str, Node]
+    ) -> None:
+        self.folder = folder
+        self.server = server
+        self.registry = registry
+        self.nodes = members
+        self.seen: list[tuple[float, str]] = []
+        """Seconds since the start, and what has changed."""
+        self.booted: dict[str, list[str]] = {name: [] for name in members}
+        """The kernels that each node has booted since the last reset."""
+        self._started = time.monotonic()
+        self._known: dict[str, str] = {}
+        self._kernels = 0
+
+    def wait(self, what: str, good: Callable[[], object], *, timeout: float = 240) -> None:
+        """Let time pass until it is so. A node that has gone down boots what GRUB chooses."""
+        end = time.monotonic() + timeout
+        while not good():
+            assert time.monotonic() < end, f"after {timeout:.0f} s not: {what}\n{self.evidence()}"
+            self.pass_time()
+        self.note(what)
+
+    def pass_time(self) -> None:
+        """Boot the nodes that have gone down, and note what has changed, for about a second."""
+        for node in self.nodes.values():
+            if node.machine.asks_for_reboot():
+                node.boot()
+                self.booted[node.name].append(node.booted.release)
+                self.note(f"{node.name}: {node.booted.release} starts")
+        self._look()
+        time.sleep(_LOOK_SECONDS)
+
+    def wait_until_settled(self) -> None:
+        """Wait until all pods are ready, and each node has learned its contract with them."""
+        self.wait("all pods are ready", self.all_pods_are_ready)
+        since = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+        for name, node in self.nodes.items():
+            self.wait(f"{name} has a known-good", lambda node=node: node.state().get("pinned"))
+            self.wait(f"{name} has a contract", partial(self._renew_contract, name, since))
+
+    def reset(self) -> None:
+        """Bring back the default settings, and wait until all pods are ready."""
+        self.set_board(gate="asks")
+        for name in self.nodes:
+            self.configure(name, "")
+            self.booted[name].clear()
+        self.wait("all pods are ready", self.all_pods_are_ready)
+
+    def _renew_contract(self, name: str, since: str) -> bool:
+        """Tell whether a node's contract is as new as this; if not, have the node verified."""
+        node = self.nodes[name]
+        contract = json.loads(node.ask("contract", "--json")[1])["contract"]
+        if contract and contract["learned_at"] > since:
+            return True
+        node.machine.run(("systemctl", "start", "--no-block", "trialboot-verify.service"))
+        return False
+
+    # --- what people do
+
+    def new_release(self) -> str:
+        """Name a kernel that is newer than all before."""
+        self._kernels += 1
+        return f"6.13.{self._kernels}-toy"
+
+    def install(self, name: str, toy: Toy, version: str = "1.0") -> None:
+        node = self.nodes[name]
+        file = toys.pack(toy, version, node.place / "srv")
+        node.install(f"/srv/{file.name}")
+        self.note(f"{name}: {toy.name} is installed")
+
+    def configure(self, name: str, settings: str) -> None:
+        """Replace the settings that a node has besides its mode."""
+        file = self.nodes[name].place / "etc/trialboot/trialboot.d/test.toml"
+        if settings != (file.read_text() if file.exists() else ""):
+            file.write_text(settings)
+            self.nodes[name].machine.run(("systemctl", "reload", "trialbootd"))
+
+    def set_board(self, **settings: str) -> None:
+        self.patch(_BOARD, {"data": settings})
+
+    def patch(self, path: str, change: object) -> None:
+        status, answer = self.server.ask("PATCH", path, change, _MERGE)
+        assert status == 200, answer
+
+    def drain(self, name: str) -> None:
+        self.server.kubectl("drain", "--ignore-daemonsets", name)
+        self.note(f"{name} is drained")
+
+    def uncordon(self, name: str) -> None:
+        self.server.kubectl("uncordon", name)
+
+    def reboot(self, *names: str) -> None:
+        """Order reboots, and wait until the nodes are up again, with whatever kernel."""
+        before = {name: self.nodes[name].boots for name in names}
+        for name in names:
+            self.note(f"{name}: a reboot is ordered")
+            self.nodes[name].order_reboot()
+        self.wait(
+            f"{', '.join(names)}: up again",
+            lambda: all(self.nodes[name].boots > before[name] for name in names),
+        )
+
+    # What kured does as the page «On a whole cluster» sets it up: the commands are those of the
+    # page. Its lock is the caller, who lets one node go at a time.
+
+    def wait_for_sentinel(self, name: str) -> None:
+        """Wait until a reboot of the node is safe, and would try a change."""
+        machine = self.nodes[name].machine
+        self.wait(f"{name} wants a reboot", lambda: machine.try_run(kured.sentinel())[0] == 0)
+
+    def reboot_by_kured(self, name: str) -> None:
+        """Wait until the sentinel wants it; then cordon, drain, and order the reboot."""
+        self.wait_for_sentinel(name)
+        self.drain(name)
+        self.reboot(name)
+
+    def start_kured(self, name: str) -> None:
+        """Wait until kured's pod would start on the node, and uncordon it as kured does."""
+        # What its first container waits for is run up to its pause.
+        *shell, script = kured.first_container()
+        words = (*shell, f"sleep() {{ exit {_PAUSES}; }}; {script}")
+
+        def starts() -> bool:
+            code, said = self.nodes[name].machine.try_run(words)
+            assert code in {0, _PAUSES}, said
+            return code == 0
+
+        self.wait(f"{name}: kured starts", starts)
+        self.uncordon(name)
+
+    # --- what can be seen
+
+    def get(self, path: str) -> dict[str, Any]:
+        status, answer = self.server.ask("GET", path)
+        assert status == 200, answer
+        found: dict[str, Any] = answer
+        return found
+
+    def node_object(self, name: str) -> dict[str, Any]:
+        return self.get(f"/api/v1/nodes/{name}")
+
+    def pods(self, name: str = "") -> list[dict[str, Any]]:
+        """List the pods of one node, or of all."""
+        selector = f"?fieldSelector=spec.nodeName={name}" if name else ""
+        found: list[dict[str, Any]] = self.get(f"/api/v1/pods{selector}")["items"]
+        return found
+
+    def outcome(self, name: str) -> str:
+        """Give the verdict on the present boot of a node; empty while there is none."""
+        verdict = self.nodes[name].state().get("verdict") or {}
+        return str(verdict.get("outcome", ""))
+
+    def said(self, name: str) -> dict[str, Any]:
+        """Give what a node says on the board; empty if nothing."""
+        board = self.get(_BOARD).get("data", {})
+        said: dict[str, Any] = json.loads(board.get(f"node.{name}", "{}"))
+        return said
+
+    def condition(self, name: str, kind: str = "BootProven") -> tuple[str, str]:
+        """Give status and reason of a condition of a node; empty without one."""
+        return _condition(self.node_object(name), kind)
+
+    def is_cordoned(self, name: str) -> bool:
+        return self.node_object(name)["spec"].get("unschedulable") is True
+
+    def has_told_the_cluster(self, name: str) -> bool:
+        """Tell whether the Node object has what the node's daemon has decided."""
+        return self.nodes[name].state().get("cluster", {}).get("waiting") is False
+
+    def broken_for_pods(self, name: str) -> set[str]:
+        """Try from a pod of the node what pods need, and name what does not work."""
+        steady = self.get("/api/v1/namespaces/default/pods/steady")["status"]["podIP"]
+        return set(self.nodes[name].machine.try_run((f"{TOOLS}/try-from-pod", steady))[1].split())
+
+    def all_pods_are_ready(self) -> bool:
+        """Tell whether each controller has all its pods, and all pods are ready."""
+        sets = [one["status"] for one in self.get("/apis/apps/v1/daemonsets")["items"]]
+        return all(one.get("numberReady") == len(self.nodes) for one in sets) and all(
+            map(is_ready, self.pods())
+        )
+
+    # --- what is told when a test fails
+
+    def note(self, what: str) -> None:
+        self.seen.append((time.monotonic() - self._started, what))
+        print(f"{self.seen[-1][0]:6.1f} s  {what}", flush=True)
+
+    def evidence(self) -> str:
+        log = ("journalctl", "--boot", "--no-pager", "--lines=30", "--unit=trialboot*")
+        told = (
+            f"{node.name}: {' '.join(words)}\n{node.machine.try_run(words)[1]}"
+            for node in self.nodes.values()
+            for words in (("trialboot", "status"), ("trialboot", "fleet"), log)
+        )
+        pods = self.server.kubectl("get", "pods", "--all-namespaces", "--output=wide")
+        return "\n".join((pods, *told))
+
+    def _look(self) -> None:
+        """Note what the API server and the nodes show otherwise than before."""
+        for found in self.get("/api/v1/nodes")["items"]:
+            name = found["metadata"]["name"]
+            state = self.nodes[name].state()
+            now = {
+                f"{name}: Ready is": _condition(found, "Ready")[0] or "not there",
+                f"{name} takes": "no pods" if found["spec"].get("unschedulable") else "pods",
+                f"{name}: BootProven is": " ".join(_condition(found, "BootProven")),
+                f"{name}: its phase is": state.get("phase", ""),
+                f"{name}: its verdict is": (state.get("verdict") or {}).get("outcome", ""),
+            }
+            for what, value in now.items():
+                if self._known.get(what) != value and value.strip():
+                    self.note(f"{what} {value}")
+                self._known[what] = value
+
+
+def is_ready(pod: dict[str, Any]) -> bool:
+    return _condition(pod, "Ready")[0] == "True"
+
+
+def _condition(found: dict[str, Any], kind: str) -> tuple[str, str]:
+    for one in found["status"].get("conditions", ()):
+        if one["type"] == kind:
+            return one["status"], one.get("reason", "")
+    return "", ""
+
+
+@contextmanager
+def cluster(
+    package: Path, folder: Path, *, names: Sequence[str] = (*TRYING, STEADY), tunnel: bool = True
+) -> Iterator[Cluster]:
+    """Start a cluster whose armed nodes have trialboot from a package; its pods are yet to come.
+
+    With ``tunnel`` the pods of different nodes talk through VXLAN, otherwise by plain routes.
+    """
+    with ExitStack() as stack:
+        switch = stack.enter_context(Switch())
+        registry = Registry(switch, images.layers(nodes.debian()))
+        registry.start()
+        stack.callback(registry.stop)
+        server = stack.enter_context(control_plane(folder, switch))
+        original = stack.enter_context(nodes.template(package, folder / "template"))
+        members = {}
+        for name in names:
+            others = [other for other in names if other != name]
+            node = nodes.joined(
+                original, folder / name, server, switch, others=others, tunnel=tunnel
+            )
+            members[name] = stack.enter_context(node)
+        made = Cluster(folder, server, registry, members)
+        made.set_board(soak="0")
+        made.wait(
+            "all nodes are Ready",
+            lambda: all(made.condition(name, "Ready")[0] == "True" for name in names),
+        )
+        server.kubectl("apply", "--filename", _WORKLOADS)
+        yield made
