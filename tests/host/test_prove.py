@@ -2,10 +2,8 @@
 
 import os
 import socket
-import subprocess
-import time
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from collections.abc import Callable
+from contextlib import ExitStack
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -13,6 +11,7 @@ from typing import Any
 import pytest
 
 from tests.host.conftest import Inside, sh
+from tests.host.netprocesses import machine, within
 from trialboot.config import Config, Prove
 from trialboot.core.errors import HostError
 from trialboot.core.verify.proof import Proof, proof_check, remembered
@@ -29,31 +28,6 @@ OTHER = "tcp://10.9.0.2:7000"
 CLOSED = "tcp://10.9.0.2:7001"
 PING = "ping://10.9.0.2"
 TARGETS = ("gateway", "service", OTHER, PING)
-
-
-@contextmanager
-def machine(environment: dict[str, str] | None = None) -> Iterator[int]:
-    """Have a process with a network namespace of its own; give its number."""
-    with subprocess.Popen(
-        ["/usr/bin/unshare", "--net", "sleep", "120"], env=environment
-    ) as process:
-        try:
-            _wait_for(lambda: namespace_of(Host(), process.pid).inode != own_inode(Host()))
-            yield process.pid
-        finally:
-            process.kill()
-
-
-def _wait_for(condition: Callable[[], bool]) -> None:
-    until = time.monotonic() + 10
-    while not condition():
-        assert time.monotonic() < until
-        time.sleep(0.01)
-
-
-def within(pid: int, commands: str) -> None:
-    lines = filter(None, map(str.strip, commands.splitlines()))
-    sh("".join(f"nsenter --target {pid} --net {line}\n" for line in lines))
 
 
 @dataclass
@@ -228,7 +202,11 @@ def test_the_far_ends_of_a_tunnel_are_pinged_through_it(on_node: OnNode) -> None
         )
         return pinged(1)
 
-    assert on_node(look) == {"IPv4 10.244.1.0": True, "IPv4 10.244.2.0": False}
+    assert on_node(look) == {
+        "IPv4 10.244.1.0": True,
+        "IPv4 10.244.2.0": False,
+        "IPv4 10.244.1.0 at 1450": True,
+    }
 
 
 def test_incident_17_what_goes_to_another_node_is_dropped_and_the_host_reaches_it(

@@ -15,6 +15,8 @@ from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.values import Trial
+from trialboot.core.verify.facts import or_empty
+from trialboot.core.verify.pings import promised_pings
 from trialboot.core.words import Outcome
 from trialboot.host import record_repair
 from trialboot.host.door import Host
@@ -53,12 +55,14 @@ def contract(host: Host, *, as_json: bool, forget: bool) -> int:
     if forget:
         return _forget(host)
     newest = learned.newest_contract(host)
+    reached = proof.reached_before(host)
     if as_json:
         known = None if isinstance(newest, Unknown) else newest
         why = newest.why if isinstance(newest, Unknown) else ""
-        print_json({"why": why, "contract": without_names(known)})
+        pings = [line for _, line in promised_pings(or_empty(reached or ()))]
+        print_json({"why": why, "contract": without_names(known), "reach": pings})
     else:
-        print_lines(contract_lines(newest, read_amendments(host)))
+        print_lines(contract_lines(newest, read_amendments(host), reached))
     return UNKNOWN_CONTRACT if isinstance(newest, Unknown) else 0
 
 

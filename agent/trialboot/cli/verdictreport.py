@@ -14,6 +14,7 @@ from trialboot.core.verify.contract import (
     lines_of,
     promises_of,
 )
+from trialboot.core.verify.pings import promised_pings
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_idle
 
 NO_PERMISSION: Final = os.strerror(errno.EACCES)
@@ -44,8 +45,15 @@ def _check_lines(check: Check) -> Iterable[str]:
     yield from (f"    note: {note}" for note in check.notes)
 
 
-def contract_lines(contract: Contract | Unknown | None, amendments: Amendments) -> list[str]:
-    """Return a line for each promise of the contract, in the syntax of the operator's file."""
+def contract_lines(
+    contract: Contract | Unknown | None,
+    amendments: Amendments,
+    reached: tuple[str, ...] | Unknown | None = None,
+) -> list[str]:
+    """Return a line for each promise of the contract, in the syntax of the operator's file.
+
+    `reached` is what answered the node's packets on the last sound boot.
+    """
     if contract is None:
         return ["Nothing was learned yet: a contract is learned from the first sound verdict."]
     if isinstance(contract, Unknown):
@@ -63,7 +71,17 @@ def contract_lines(contract: Contract | Unknown | None, amendments: Amendments) 
         f"CNI: {', '.join(cni.plugins) or 'no configuration seen'}",
         *(f"image: {agent} {image}" for agent, image in cni.images),
         *(f"{line}{_amendment(subject, amendments)}" for subject, line in lines_of(contract)),
+        *_reach_lines(reached, amendments),
         *(f"{promise.line}  (added)" for promise in added),
+    ]
+
+
+def _reach_lines(reached: tuple[str, ...] | Unknown | None, amendments: Amendments) -> list[str]:
+    if isinstance(reached, Unknown):
+        return [f"What answered this node's pings cannot be read: {reached.why}."]
+    return [
+        f"{line}  (ignored)" if is_line_named(subject, amendments.ignore) else line
+        for subject, line in promised_pings(reached or ())
     ]
 
 

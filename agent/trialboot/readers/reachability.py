@@ -1,4 +1,4 @@
-"""Tests whether addresses answer to TCP, ping and ARP, all at the same time.
+"""Tests whether addresses answer to TCP, ping, DNS and ARP, all at the same time.
 
 Packets leave from the network namespace of the thread: `netns.inside` enters a pod's namespace.
 RFC 792 and 4443 (echo), 826 (ARP).
@@ -15,14 +15,15 @@ from itertools import chain
 from typing import Final
 
 from trialboot.core.dataclass import dataclass
+from trialboot.core.formats.dns import response_error, reverse_query
 from trialboot.core.verify.proof import Means, Way
 from trialboot.host.door import Host
 from trialboot.host.sockets import open_socket
 
 SILENCE: Final = "no answer"
-_ANSWERED: Final = (0, errno.ECONNREFUSED)
 _CONNECTING: Final = (0, errno.EINPROGRESS)
 _ECHO: Final = {socket.AF_INET: (8, 0), socket.AF_INET6: (128, 129)}  # request, reply
+_IP_HEADER_BYTES: Final = {socket.AF_INET: 20, socket.AF_INET6: 40}
 _ARP: Final = struct.Struct("!HHBBH6s4s6s4s")
 _ETHERNET: Final = 1
 _ETH_P_ARP: Final = 0x0806
@@ -80,43 +81,78 @@ def _attempts(
     """Start the one or two attempts for an address. An error becomes the result of the address."""
     try:
         match way.means:
-            case Means.TCP:
+            case Means.TCP | Means.CONNECT:
                 yield _connection(way, sockets)
-            case Means.PING:
+            case Means.DNS:
+                yield _query(way, sockets)
+            case Means.PING | Means.ECHO:
                 yield _echo(way, way.address, 0, sockets)
             case Means.SERVICE:
                 results[way] = "no process of a pod has its address in its environment"
             case Means.GATEWAY if not door.gateway:
                 results[way] = "the pod has no gateway"
             case Means.GATEWAY:
-                yield _echo(way, door.gateway, door.index, sockets)
-                if _family(door.gateway) is socket.AF_INET:
-                    yield _arp(way, door, sockets)
+                yield from _gateway_attempts(way, door, sockets)
     except OSError as error:
         results[way] = error.strerror or str(error)
 
 
+def _gateway_attempts(way: Way, door: Door, sockets: ExitStack) -> Iterator[_Attempt]:
+    yield _echo(way, door.gateway, door.index, sockets)
+    if _family(door.gateway) is socket.AF_INET:
+        yield _arp(way, door, sockets)
+
+
 def _connection(way: Way, sockets: ExitStack) -> _Attempt:
     sock = sockets.enter_context(open_socket(_family(way.address), socket.SOCK_STREAM))
+    if way.source:
+        sock.bind((way.source, 0))
     problem = sock.connect_ex((way.address, way.port))
     if problem not in _CONNECTING:
         raise OSError(problem, os.strerror(problem))
-    return _Attempt(way=way, socket=sock, writes=True, answer=lambda: _connected(sock))
+    return _Attempt(way=way, socket=sock, writes=True, answer=lambda: _connected(way, sock))
 
 
-def _connected(sock: socket.socket) -> str:
+def _connected(way: Way, sock: socket.socket) -> str:
     problem = sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
-    return "" if problem in _ANSWERED else os.strerror(problem)
+    is_answer = not problem or (way.means is Means.TCP and problem == errno.ECONNREFUSED)
+    return "" if is_answer else os.strerror(problem)
+
+
+def _query(way: Way, sockets: ExitStack) -> _Attempt:
+    sock = sockets.enter_context(open_socket(_family(way.address)))
+    number = int.from_bytes(os.urandom(2), "big")
+    sock.connect((way.address, way.port))
+    sock.send(reverse_query(way.name, number))
+    return _Attempt(way=way, socket=sock, writes=False, answer=lambda: _responded(sock, number))
+
+
+def _responded(sock: socket.socket, number: int) -> str | None:
+    try:
+        return response_error(sock.recv(_MAX_PACKET), number)
+    except BlockingIOError:  # a datagram with a wrong checksum
+        return None
+    except OSError as error:
+        return error.strerror or str(error)
 
 
 def _echo(way: Way, address: str, index: int, sockets: ExitStack) -> _Attempt:
-    """Send an echo request. A reply with our token counts, whatever address it comes from."""
+    """Send an echo request. A reply with our token counts; for `ECHO` only one from the address.
+
+    A request above the MTU leaves in fragments.
+    """
     family = _family(address)
     protocol = socket.IPPROTO_ICMP if family is socket.AF_INET else socket.IPPROTO_ICMPV6
     sock = sockets.enter_context(open_socket(family, socket.SOCK_RAW, protocol))
+    if way.source:
+        sock.bind((way.source, 0))
+    if way.means is Means.ECHO:  # or the replies to all other sockets could fill its buffer
+        sock.connect((address, 0))
     request, reply = _ECHO[family]
     token = os.urandom(16)
-    packet = struct.pack("!BBHHH", request, 0, 0, os.getpid() & 0xFFFF, 1) + token
+    # A new identifier each time, or connection tracking would apply the NAT of an earlier request.
+    packet = struct.pack("!BBH2sH", request, 0, 0, token[:2], 1) + token
+    packet = packet.ljust(way.size - _IP_HEADER_BYTES[family], b"\0")
     summed = packet[:2] + struct.pack("!H", checksum(packet)) + packet[4:]
     if family is socket.AF_INET:
         sock.sendto(summed, (address, 0))
@@ -131,11 +167,12 @@ def _echoed(sock: socket.socket, family: int, reply: int, token: bytes) -> str |
     packet = _received(sock)
     if family == socket.AF_INET and packet:  # a raw IPv4 socket also returns the IP header
         packet = packet[(packet[0] & 0xF) * 4 :]
-    return "" if packet[:1] == bytes([reply]) and packet[8:] == token else None
+    return "" if packet[:1] == bytes([reply]) and packet[8:].startswith(token) else None
 
 
 def checksum(packet: bytes) -> int:
-    """Return the Internet checksum of an even number of bytes (RFC 1071)."""
+    """Return the Internet checksum (RFC 1071)."""
+    packet += bytes(len(packet) % 2)
     total: int = sum(struct.unpack(f"!{len(packet) // 2}H", packet))
     while total >> 16:
         total = (total & 0xFFFF) + (total >> 16)

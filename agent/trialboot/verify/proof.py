@@ -6,9 +6,20 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.config import Config, read_config
-from trialboot.core.errors import HostError
+from trialboot.core.errors import HostError, StoreError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.pings import Group, Ping, tunnel_ends
+from trialboot.core.verify.cni import NODE_DEVICES
+from trialboot.core.verify.facts import or_empty
+from trialboot.core.verify.pingplan import (
+    MAX_MEMBERS,
+    LocalPod,
+    PingOrder,
+    Surroundings,
+    plan_pings,
+    results_of,
+    ways_by_sender,
+)
+from trialboot.core.verify.pings import Ping
 from trialboot.core.verify.proof import (
     Means,
     Proof,
@@ -22,6 +33,8 @@ from trialboot.core.verify.proof import (
 from trialboot.host import systemd
 from trialboot.host.door import Host
 from trialboot.host.netns import namespace_of
+from trialboot.host.output import say
+from trialboot.readers.ciliumnodes import read_cilium_nodes
 from trialboot.readers.network import read_network
 from trialboot.readers.podnetworks import Pod, read_pods
 from trialboot.readers.reachability import SILENCE, Door
@@ -30,16 +43,15 @@ from trialboot.verify.sub_workers import run_sub_worker
 from trialboot.writers import store
 
 RECORD: Final = f"{store.RUN}/proof.json"
+ORDER: Final = f"{store.RUN}/proof.asked.json"
 MAX_PODS: Final = 3
-_MAX_PINGS: Final = 32
-"""The maximum number of pods that are pinged, and likewise of other nodes."""
 _MAX_PING_SECONDS: Final = 2.0
-"""Seconds; a pod of this node answers within a few milliseconds, or never."""
+"""Seconds; a host of the cluster answers within a few milliseconds, or never."""
 _NODE: Final = Door(index=0, gateway="")
 """No fixed link or gateway: the node's pings follow its routes."""
 
 
-def gather(host: Host, config: Config) -> Proof | Unknown | None:
+def gather(host: Host, config: Config, order: PingOrder) -> Proof | Unknown | None:
     """Start the service that sends the packets, and return its result; None if none are wanted.
 
     Pings that could not be sent do not count against a boot, because the operator did not ask for
@@ -48,7 +60,11 @@ def gather(host: Host, config: Config) -> Proof | Unknown | None:
     asked = config.prove
     if not asked.enabled and not (asked.pings and systemd.is_systemd_here(host)):
         return None
-    found = run_sub_worker(host, "prove", work, RECORD, Proof, limit=4 * 60 + 10)
+    try:
+        store.save(host, ORDER, order)
+        found = run_sub_worker(host, "prove", work, RECORD, Proof, limit=4 * 60 + 10)
+    except StoreError as error:
+        found = Unknown(str(error))
     if isinstance(found, Unknown) and not asked.enabled:
         return Proof(pods=(), untried=found.why)
     return found
@@ -86,34 +102,45 @@ def prove(host: Host, config: Config) -> Proof:
     if config.prove.enabled:
         proof = _reach_targets(host, config, pods)
     else:
-        proof = Proof(pods=tuple(pod.kind for pod in pods[:_MAX_PINGS]))
+        proof = Proof(pods=tuple(pod.kind for pod in pods[:MAX_MEMBERS]))
     return replace(proof, pings=_ping(host, config, pods)) if config.prove.pings else proof
 
 
 def _ping(host: Host, config: Config, pods: Sequence[Pod]) -> tuple[Ping, ...]:
-    """Ping the pods of this node, and the ends of its tunnels on other nodes."""
-    asked = [
-        (Group.PODS, address, pod.programs)
-        for pod in pods[:_MAX_PINGS]
-        for address in pod.addresses
-    ]
-    ends = tunnel_ends(read_network(host, attachments=()))[:_MAX_PINGS]
-    asked += [(Group.NODES, address, (address,)) for address in ends]
-    if not asked:
-        return ()
-    ways = [Way(means=Means.PING, address=address) for _, address, _ in asked]
+    """Send the pings from the node, and those from the CNI's own endpoint. Raises `HostError`."""
+    order = store.load(host, ORDER, PingOrder) or PingOrder()
+    if isinstance(order, Unknown):
+        raise HostError(order.why)
+    plan = plan_pings(order, _read_surroundings(host, pods))
     seconds = min(config.prove.seconds, _MAX_PING_SECONDS)
-    answered = reach_from(host, namespace_of(host, os.getpid()), _NODE, ways, seconds)
-    if isinstance(answered, Unknown):
-        raise HostError(answered.why)
-    return tuple(
-        Ping(
-            group=group,
-            family="IPv6" if ":" in address else "IPv4",
-            names=names,
-            answered=not error,
-        )
-        for (group, address, names), error in zip(asked, answered.errors, strict=True)
+    endpoints = {pod.link: pod.namespace for pod in pods}
+    errors: dict[tuple[str, Way], str] = {}
+    for sender, ways in ways_by_sender(plan).items():
+        namespace = endpoints[sender] if sender else namespace_of(host, os.getpid())
+        answered = reach_from(host, namespace, _NODE, ways, seconds)
+        if isinstance(answered, Answered):
+            errors |= zip(((sender, way) for way in ways), answered.errors, strict=True)
+        elif not sender:  # an endpoint may end at any time
+            raise HostError(answered.why)
+    return results_of(plan, errors)
+
+
+def _read_surroundings(host: Host, pods: Sequence[Pod]) -> Surroundings:
+    nodes = read_cilium_nodes(host)
+    if isinstance(nodes, Unknown):
+        say(f"Cilium's other nodes are not pinged: {nodes.why}")
+    return Surroundings(
+        network=read_network(host, attachments=()),
+        pods=tuple(
+            LocalPod(
+                addresses=pod.addresses,
+                programs=pod.programs,
+                endpoint=pod.link if pod.link in NODE_DEVICES else "",
+            )
+            for pod in pods
+        ),
+        nodes=or_empty(nodes),
+        before=or_empty(reached_before(host) or ()),
     )
 
 

@@ -6,12 +6,18 @@ from dataclasses import replace
 from trialboot.config import Config, Prove
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.checkname import CheckName
+from trialboot.core.verify.clusterview import ClusterView
+from trialboot.core.verify.contract import is_line_named
+from trialboot.core.verify.facts import or_empty
 from trialboot.core.verify.operatorchecks import operator_check
-from trialboot.core.verify.proof import Proof, answers_of, proof_check
+from trialboot.core.verify.pingplan import PingOrder, order_of, untried_services
+from trialboot.core.verify.pings import Group, subjects_of
+from trialboot.core.verify.proof import TARGETS, Proof, answers_of, proof_check
 from trialboot.core.verify.verdict import NOT_TRIED, Check, CheckAnswer, Verdict
 from trialboot.host.door import Host
 from trialboot.verify import operatorchecks
 from trialboot.verify import proof as proving
+from trialboot.verify.amendments import read_amendments
 
 
 class SlowChecks:
@@ -20,39 +26,62 @@ class SlowChecks:
     Checks that wait for pods do not count, because on a drained node no pod may start before the
     deadline. After any answer but a pass, the slow checks run again with the next sample. They
     also run once more when the pods have started, because nothing was sent to those pods before.
+    The proof alone is repeated when the cluster's Services change, and as long as it fails.
     """
 
     def __init__(self, host: Host, config: Config, before: Verdict | None = None) -> None:
-        """`before` is the last verdict on this boot."""
+        """`before` is the last verdict on this boot. Raises `ConfigError`."""
         self._host = host
         self._config = config
+        self._ignore = read_amendments(host).ignore
         self._last: tuple[Check, ...] = ()
+        self._order = PingOrder()
+        """The order with which the proof last ran."""
         self._was_waiting = False
         """Pods were still expected when the slow checks last ran."""
         checks = before.checks if before else ()
         self._silent = {
-            kind for check in checks if check.name == CheckName.PROOF for kind in check.broken
+            kind
+            for check in checks
+            if check.name == CheckName.PROOF
+            for kind in check.broken
+            if kind in {TARGETS, *subjects_of(*Group)} and not is_line_named(kind, self._ignore)
         }
         """Kinds of traffic that failed in this boot, and have not succeeded since."""
 
-    def run_if_due(self, others: tuple[Check, ...]) -> tuple[Check, ...]:
+    def run_if_due(
+        self, others: tuple[Check, ...], cluster: ClusterView | Unknown | None = None
+    ) -> tuple[Check, ...]:
         """Return their last answers; run them first if they are due and have not passed yet."""
         due = all(check.answer is CheckAnswer.PASS or check.waits for check in others)
         waiting = any(check.waits for check in others)
         passed = self._last and all(check.answer is CheckAnswer.PASS for check in self._last)
         if due and (not passed or (self._was_waiting and not waiting)):
-            self._last, self._was_waiting = self._run(), waiting
+            operator = operator_check(operatorchecks.gather(self._host))
+            self._last, self._was_waiting = (operator, self._prove(cluster)), waiting
+        elif self._last:
+            operator, proof = self._last
+            is_outdated = due and order_of(cluster, self._ignore) != self._order
+            if is_outdated or proof.answer is CheckAnswer.FAIL:  # an old failure must not last
+                self._last = operator, self._prove(cluster)
         return self._last
 
-    def _run(self) -> tuple[Check, ...]:
-        results = operatorchecks.gather(self._host)
-        proof = proving.gather(self._host, self._config)
+    def _prove(self, cluster: ClusterView | Unknown | None) -> Check:
+        self._order = order_of(cluster, self._ignore)
+        proof = proving.gather(self._host, self._config, self._order)
         before = proving.reached_before(self._host)
         check = _with_untried(proof_check(proof, before), proof, self._config.prove)
-        if proof is not None:
-            answers = {} if isinstance(proof, Unknown) else answers_of(proof, before)
-            check = self._remember(check, answers)
-        return operator_check(results), check
+        if proof is None:
+            return check
+        if self._config.prove.pings:
+            services = untried_services(cluster, or_empty(before or ()), self._ignore)
+            check = replace(check, untried=(*check.untried, *services))
+        if isinstance(cluster, ClusterView) and not self._order.dns:
+            # Its pods were going away. They may be unable to start until this node is uncordoned.
+            self._silent -= set(subjects_of(Group.DNS))
+        return self._remember(
+            check, {} if isinstance(proof, Unknown) else answers_of(proof, before)
+        )
 
     def _remember(self, check: Check, answers: Mapping[str, CheckAnswer]) -> Check:
         """Return the check, undecided if traffic that failed earlier has not succeeded since."""

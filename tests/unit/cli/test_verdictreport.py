@@ -59,6 +59,17 @@ def test_a_contract_is_told_line_by_line_with_what_the_operator_says_of_each() -
     ]
 
 
+def test_what_answered_pings_is_printed_as_lines_that_can_be_ignored() -> None:
+    reached = ("gateway", "ping api IPv4 connects", "ping dns IPv4 from any pod")
+    amendments = Amendments(ignore=("reach: cluster DNS over IPv4",))
+    assert contract_lines(contract(), amendments, reached)[-2:] == [
+        "reach: API Service over IPv4: connects",
+        "reach: cluster DNS over IPv4: from any pod  (ignored)",
+    ]
+    lost = contract_lines(contract(), amendments, Unknown("torn"))
+    assert lost[-1] == "What answered this node's pings cannot be read: torn."
+
+
 def test_what_was_not_learned_or_cannot_be_read_is_said() -> None:
     assert contract_lines(None, Amendments())[0].startswith("Nothing was learned yet")
     locked = Unknown("contracts.json: [Errno 13] Permission denied: 'contracts.json'")

@@ -9,6 +9,7 @@ import pytest
 from trialboot.config import Config, Prove
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
+from trialboot.core.verify.pingplan import PingOrder
 from trialboot.core.verify.proof import Proof, Reach, proof_check
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host.door import Host
@@ -29,22 +30,22 @@ def refuse(*words: Any, **_: Any) -> Any:
 def test_who_wants_no_packets_gets_none(tmp_path: Path) -> None:
     (tmp_path / "run/systemd/system").mkdir(parents=True)
     silent = Config(prove=Prove(pings=False))
-    assert proving.gather(Host(root=tmp_path), silent) is None
+    assert proving.gather(Host(root=tmp_path), silent, PingOrder()) is None
 
 
 def test_without_systemd_nothing_is_pinged(tmp_path: Path) -> None:
-    assert proving.gather(Host(root=tmp_path), Config()) is None
+    assert proving.gather(Host(root=tmp_path), Config(), PingOrder()) is None
 
 
 def test_a_proof_that_cannot_be_tried_is_not_known(tmp_path: Path) -> None:
     (tmp_path / "run/systemd/system").mkdir(parents=True)
-    found = proving.gather(Host(root=tmp_path, call=refuse), ASKED)
+    found = proving.gather(Host(root=tmp_path, call=refuse), ASKED, PingOrder())
     assert found == Unknown("StartUnit trialboot-prove.service: no")
 
 
 def test_pings_that_nobody_asked_for_hold_no_boot_up(tmp_path: Path) -> None:
     (tmp_path / "run/systemd/system").mkdir(parents=True)
-    found = proving.gather(Host(root=tmp_path, call=refuse), Config())
+    found = proving.gather(Host(root=tmp_path, call=refuse), Config(), PingOrder())
     assert found == Proof(pods=(), untried="StartUnit trialboot-prove.service: no")
     assert proof_check(found, ("gateway",)).answer is CheckAnswer.PASS
 

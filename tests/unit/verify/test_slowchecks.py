@@ -6,8 +6,12 @@ from typing import Any
 
 import pytest
 
+from tests.fakes.folder import write
 from trialboot.config import Config, Prove
 from trialboot.core.errors import HostError
+from trialboot.core.facts import Unknown
+from trialboot.core.verify.clusterview import Backend, ClusterView, Service
+from trialboot.core.verify.pingplan import PingOrder
 from trialboot.core.verify.pings import Group, Ping
 from trialboot.core.verify.proof import Proof, Reach
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
@@ -29,7 +33,7 @@ SILENT = replace(
 NO_PODS = Proof(pods=(), pings=(NODE,))
 NOTHING = Proof(pods=())
 GONE = "failed earlier in this boot, and has not answered since: "
-KINDS = ("pod of this node over IPv4", "targets from inside pods")
+KINDS = ("reach: own pods over IPv4", "targets from inside pods")
 
 
 def host_that_proves(root: Path, *proofs: Proof) -> Host:
@@ -126,3 +130,69 @@ def test_pods_that_come_late_are_tried(tmp_path: Path) -> None:
     assert slow_checks.run_if_due((waiting,))[1].answer is CheckAnswer.PASS
     assert slow_checks.run_if_due((waiting,))[1].answer is CheckAnswer.PASS
     assert slow_checks.run_if_due((there,))[1].answer is CheckAnswer.FAIL
+
+
+# --- the cluster's Services ---------------------------------------------------------------------
+
+API = Ping(group=Group.API, family="IPv4", names=("connects",), answered=True)
+DNS = Ping(group=Group.DNS, family="IPv4", names=("from any pod",), answered=True)
+DNS_SERVICE = Service(address="10.96.0.10", port=53, backends=(Backend(address="10.42.1.2"),))
+API_SERVICE = Service(address="10.96.0.1", port=443, backends=(Backend(address="10.0.0.1"),))
+CLUSTER = ClusterView(is_of_this_boot=True, api_service=API_SERVICE, dns_service=DNS_SERVICE)
+NO_DNS_POD = replace(CLUSTER, dns_service=replace(DNS_SERVICE, backends=()))
+AWAY = Unknown("connection refused")
+DNS_SUBJECT = "reach: cluster DNS over IPv4"
+
+
+def host_with_services(root: Path, *rounds: tuple[Ping, ...]) -> Host:
+    """Make a host on which both Services answered before, with the pings of each round."""
+    host = host_that_proves(root, *(Proof(pods=(), pings=pings) for pings in rounds))
+    proving.remember(host, Proof(pods=(), pings=(API, DNS)))
+    return host
+
+
+def silent(ping: Ping) -> Ping:
+    return replace(ping, answered=False)
+
+
+def test_the_proof_runs_again_when_dns_pods_become_ready(tmp_path: Path) -> None:
+    host = host_with_services(tmp_path, (API,), (API, silent(DNS)))
+    slow_checks = SlowChecks(host, Config())
+    untried = f"not tried: {DNS_SUBJECT}, because it has no ready backend"
+    for _ in range(2):
+        _, check = slow_checks.run_if_due((), NO_DNS_POD)
+        assert (check.answer, check.untried) == (CheckAnswer.PASS, (untried,))
+    assert store.load(host, proving.ORDER, PingOrder) == PingOrder(api=API_SERVICE)
+    _, check = slow_checks.run_if_due((), CLUSTER)
+    assert (check.answer, check.broken) == (CheckAnswer.FAIL, (DNS_SUBJECT,))
+    assert store.load(host, proving.ORDER, PingOrder) == PingOrder(
+        api=API_SERVICE, dns=DNS_SERVICE
+    )
+
+
+def test_silence_of_dns_pods_that_were_going_away_is_forgotten(tmp_path: Path) -> None:
+    slow_checks = SlowChecks(host_with_services(tmp_path, (API, silent(DNS)), (API,)), Config())
+    assert slow_checks.run_if_due((), CLUSTER)[1].answer is CheckAnswer.FAIL
+    _, check = slow_checks.run_if_due((), NO_DNS_POD)
+    assert (check.answer, check.broken) == (CheckAnswer.PASS, ())
+
+
+def test_a_failure_does_not_last_once_the_api_server_is_away(tmp_path: Path) -> None:
+    slow_checks = SlowChecks(host_with_services(tmp_path, (silent(API), DNS), ()), Config())
+    assert slow_checks.run_if_due((), CLUSTER)[1].answer is CheckAnswer.FAIL
+    undecided = Check(name="cluster", answer=CheckAnswer.NO_VERDICT, reasons=("away",))
+    assert slow_checks.run_if_due((undecided,), AWAY)[1].answer is CheckAnswer.NO_VERDICT
+
+
+@pytest.mark.parametrize("broken", [DNS_SUBJECT, "tunnel of another node over IPv4"])
+def test_a_failure_that_is_ignored_or_of_an_older_release_is_not_held(
+    tmp_path: Path, broken: str
+) -> None:
+    host = host_with_services(tmp_path, (API,))
+    write(tmp_path, "/etc/trialboot/contract.toml", 'ignore = ["reach: cluster DNS*"]')
+    failed = Check(name="proof", answer=CheckAnswer.FAIL, broken=(broken,))
+    before = Verdict(outcome=Outcome.WORSE, reasons=(), checks=(failed,))
+    _, check = SlowChecks(host, Config(), before).run_if_due((), NO_DNS_POD)
+    assert (check.answer, check.untried) == (CheckAnswer.PASS, ())
+    asked = PingOrder(api=API_SERVICE, ignore=("reach: cluster DNS*",))
+    assert store.load(host, proving.ORDER, PingOrder) == asked

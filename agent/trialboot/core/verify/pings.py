@@ -1,69 +1,106 @@
-"""Pings from the node to its own pods and to other nodes' tunnels, judged by earlier boots.
+"""Judges the node's pings by those of the last sound boot.
 
-Kubernetes requires that the kubelet can reach each pod of its node, regardless of network
-policies. So if no pod answers any more, something is broken, unless the node has different pods
-now.
+A ping is any packet that asks for an answer: an ICMP echo, a TCP connection or a DNS query.
+`pingplan.py` decides which are sent. Pings are judged in groups, and a group fails only if none of
+its members answers, although known ones did before.
 """
 
-from collections.abc import Iterable
-from ipaddress import ip_address, ip_network
-from typing import Final
+from collections.abc import Iterable, Iterator
+from typing import Final, NamedTuple
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.language import Word
-from trialboot.core.verify.facts import Network
+from trialboot.core.regex import regex
 
 _PREFIX: Final = "ping "
 """The prefix that distinguishes a stored ping from a stored target of the active proof."""
-_TUNNELS: Final = frozenset({"vxlan", "geneve"})
-_ENOUGH_NODES: Final = 2
-"""How many known nodes must be silent for a failure. A single one may be down itself."""
+FAMILIES: Final = ("IPv4", "IPv6")
+_ADDRESS: Final = regex(r"[0-9.]+|.*:.*")
+_MAX_NAMES: Final = 4
+"""How many members a sentence names."""
 
 
 class Group(Word):
-    """What is pinged. The values are used in the reasons."""
+    """What is pinged. The values are stored in `proof.json`."""
 
     PODS = "pod of this node"
     NODES = "tunnel of another node"
+    FULL_SIZE = "full-size packet"
+    API = "API Service"
+    DNS = "cluster DNS"
+    EGRESS = "egress"
 
 
-OTHER_NODES: Final = tuple(f"{Group.NODES} over {family}" for family in ("IPv4", "IPv6"))
-"""The kinds of pings that may fail because the other nodes are down, as verdicts name them."""
-_STORED: Final = {Group.PODS: "pods", Group.NODES: "nodes"}
-"""Names on disk, which never change."""
+class _Rule(NamedTuple):
+    """How a group is stored, named and judged."""
+
+    stored: str
+    """Its name in `reached.json`, which never changes."""
+    title: str
+    """Its name in the contract. The operator's `ignore` refers to it, so it never changes."""
+    silence: str
+    """The sentence for a group in which nothing answers."""
+    enough: int = 1
+    """How many known members must be silent for a failure."""
+    is_local: bool = False
+    """The cause of a failure is certainly on this node."""
+
+
+_RULES: Final = {
+    Group.PODS: _Rule("pods", "own pods", "no pod of this node answers a ping", is_local=True),
+    # A single node may be down itself.
+    Group.NODES: _Rule("nodes", "other nodes", "no pod network of another node answers", enough=2),
+    Group.FULL_SIZE: _Rule(
+        "full-size", "full MTU", "other nodes answer small packets, but none of the full MTU"
+    ),
+    # It is tried only while the server itself answers.
+    Group.API: _Rule(
+        "api", "API Service", "the API server's Service does not connect", is_local=True
+    ),
+    Group.DNS: _Rule("dns", "cluster DNS", "the cluster's DNS does not answer"),
+    Group.EGRESS: _Rule(
+        "egress",
+        "pod egress",
+        "packets from the pod network get no answer from outside, though the node's own do",
+    ),
+}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Ping:
-    """One pod or node that was pinged, and whether it has answered."""
+    """One member of a group that was pinged, and whether it has answered."""
 
     group: Group
     family: str
     """`IPv4` or `IPv6`."""
     names: tuple[str, ...]
-    """What identifies it on another boot: the programs that run in a pod, or a node's address."""
-    answered: bool
+    """What identifies it on another boot, such as the programs in a pod, or a node's address.
 
-
-def tunnel_ends(network: Network) -> tuple[str, ...]:
-    """Return the addresses of other nodes that are reachable only through a tunnel.
-
-    flannel and Calico route each node's pods via the tunnel's address on that node, which is
-    inside that node's pod network. A gateway outside that network is reached without the tunnel.
+    Sentences use the first name.
     """
-    links, routes, own = network.links, network.routes, network.addresses
-    if isinstance(links, Unknown) or isinstance(routes, Unknown) or isinstance(own, Unknown):
-        return ()
-    tunnels = {link.name for link in links if link.kind in _TUNNELS}
-    ours = {address.address.partition("/")[0] for address in own}
-    ends = {
-        route.gateway
-        for route in routes
-        if route.link in tunnels and route.gateway and route.destination != "default"
-        if ip_address(route.gateway) in ip_network(route.destination)
-    }
-    return tuple(sorted(ends - ours))
+    answered: bool
+    why: str = ""
+    """The address that was tried and its error, if the names do not tell the address."""
+
+
+def subject_of(group: Group, family: str) -> str:
+    """Return how the contract, `ignore` and `Check.broken` name a group."""
+    return f"reach: {_RULES[group].title} over {family}"
+
+
+def subjects_of(*groups: Group) -> tuple[str, ...]:
+    """Return the subjects of groups, for both address families."""
+    return tuple(subject_of(group, family) for group in groups for family in FAMILIES)
+
+
+OTHER_NODES: Final = subjects_of(Group.NODES)
+"""The subjects that may fail because the other nodes are down."""
+
+
+def may_lie_elsewhere(subject: str) -> bool:
+    """Return whether a subject is a group of pings that may fail for a cause outside this node."""
+    return subject in subjects_of(*(group for group in Group if not _RULES[group].is_local))
 
 
 def judge_pings(
@@ -71,23 +108,33 @@ def judge_pings(
 ) -> tuple[list[str], list[str], list[str]]:
     """Return what failed, what is undecided, and notes.
 
-    A group fails only if nothing in it answers, and the same pods or nodes answered on the last
-    sound boot.
+    A group fails only if nothing in it answers, and enough of the same members answered on the
+    last sound boot.
     """
     failed, undecided, notes = [], [], []
-    for (group, family), asked in _grouped(pings).items():
+    for (group, family), asked in grouped(pings).items():
         if any(ping.answered for ping in asked):
             continue
-        words = f"no {group} answers a ping over {family} ({_counted(asked)})"
+        words = f"{_RULES[group].silence} over {family} ({_described(asked)})"
         if isinstance(before, Unknown):
-            undecided.append(f"{words}; whether one did before is not known: {before.why}")
+            undecided.append(f"{words}; whether that worked before is not known: {before.why}")
             continue
-        equals = [ping for ping in asked if not set(_lines(ping)).isdisjoint(before or ())]
-        if len(equals) < (_ENOUGH_NODES if group is Group.NODES else 1):
-            notes.append(f"{words}; too little is known of them from before")
+        known = [ping for ping in asked if not set(_lines(ping)).isdisjoint(before or ())]
+        if _count_distinct(known) < _RULES[group].enough:
+            notes.append(f"{words}; too little is known from before")
         else:
-            failed.append(f"{words}; known ones did on the last sound boot")
+            failed.append(f"{words}; that worked on the last sound boot")
     return failed, undecided, notes
+
+
+def _count_distinct(pings: list[Ping]) -> int:
+    """Count the members that certainly differ.
+
+    Routes name a node by an address and the cluster by its name, so one node can appear as both.
+    """
+    names = {ping.names[0] for ping in pings}
+    addresses = set(filter(_ADDRESS.fullmatch, names))
+    return max(len(addresses), len(names - addresses))
 
 
 def remembered_pings(pings: Iterable[Ping], before: tuple[str, ...]) -> tuple[str, ...]:
@@ -95,7 +142,7 @@ def remembered_pings(pings: Iterable[Ping], before: tuple[str, ...]) -> tuple[st
 
     The earlier lines of a group are kept while the group has no members, as on a drained node.
     """
-    groups = _grouped(pings)
+    groups = grouped(pings)
     kept = [
         line
         for line in before
@@ -108,12 +155,28 @@ def remembered_pings(pings: Iterable[Ping], before: tuple[str, ...]) -> tuple[st
     return tuple(kept)
 
 
+def known_names(before: tuple[str, ...], group: Group, family: str) -> tuple[str, ...]:
+    """Return the names in a group that answered on the last sound boot."""
+    prefix = _line_prefix(group, family)
+    return tuple(line.removeprefix(prefix) for line in before if line.startswith(prefix))
+
+
+def promised_pings(before: tuple[str, ...]) -> Iterator[tuple[str, str]]:
+    """Yield the subject and the contract's line of each group that answered before."""
+    for group in Group:
+        for family in FAMILIES:
+            if names := known_names(before, group, family):
+                subject = subject_of(group, family)
+                yield subject, f"{subject}: {', '.join(names)}"
+
+
 def is_ping(line: str) -> bool:
     """Return whether a stored line is about a ping, not about a target of the operator's."""
     return line.startswith(_PREFIX)
 
 
-def _grouped(pings: Iterable[Ping]) -> dict[tuple[Group, str], list[Ping]]:
+def grouped(pings: Iterable[Ping]) -> dict[tuple[Group, str], list[Ping]]:
+    """Return the pings by group and address family."""
     groups: dict[tuple[Group, str], list[Ping]] = {}
     for ping in pings:
         groups.setdefault((ping.group, ping.family), []).append(ping)
@@ -121,13 +184,17 @@ def _grouped(pings: Iterable[Ping]) -> dict[tuple[Group, str], list[Ping]]:
 
 
 def _line_prefix(group: Group, family: str) -> str:
-    return f"{_PREFIX}{_STORED[group]} {family} "
+    return f"{_PREFIX}{_RULES[group].stored} {family} "
 
 
 def _lines(ping: Ping) -> list[str]:
     return [f"{_line_prefix(ping.group, ping.family)}{name}" for name in ping.names]
 
 
-def _counted(asked: list[Ping]) -> str:
-    names = ", ".join(sorted({name for ping in asked for name in ping.names[:1]}))
-    return f"{len(asked)} asked: {names}" if names else f"{len(asked)} asked"
+def _described(asked: list[Ping]) -> str:
+    """Return the errors of silent pings, or their number and names if they have no errors."""
+    if errors := [ping.why for ping in asked if ping.why]:
+        return "; ".join(errors)
+    names = sorted({name for ping in asked for name in ping.names[:1]})
+    shown = ", ".join(names if len(names) <= _MAX_NAMES else (*names[:_MAX_NAMES], "..."))
+    return f"{len(asked)} asked: {shown}" if shown else f"{len(asked)} asked"

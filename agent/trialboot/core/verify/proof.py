@@ -4,7 +4,6 @@ The other checks see what is attached, not whether packets arrive. Only this one
 that computes wrong VXLAN checksums, or drops packets from a pod to another node.
 """
 
-from collections import defaultdict
 from dataclasses import replace
 from ipaddress import ip_address
 from typing import Final
@@ -14,7 +13,14 @@ from trialboot.core.facts import Unknown
 from trialboot.core.language import Word
 from trialboot.core.regex import regex
 from trialboot.core.verify.checkname import CheckName
-from trialboot.core.verify.pings import Ping, is_ping, judge_pings, remembered_pings
+from trialboot.core.verify.pings import (
+    Ping,
+    grouped,
+    is_ping,
+    judge_pings,
+    remembered_pings,
+    subject_of,
+)
 from trialboot.core.verify.verdict import NOT_TRIED, Check, CheckAnswer, check_of
 
 _WAY: Final = regex(r"(tcp|ping)://(?:\[([0-9a-f:.]+)\]|([0-9.]+))(?::([0-9]{1,5}))?")
@@ -33,6 +39,12 @@ class Means(Word):
     """The pod's own gateway: by ping, or by ARP if it answers nothing else."""
     SERVICE = "service"
     """The API server's Service: Kubernetes puts its address into each pod's environment."""
+    ECHO = "echo"
+    """A ping that only the address itself can answer."""
+    CONNECT = "connect"
+    """A connection that is accepted. A Service that leads nowhere may refuse it on this node."""
+    DNS = "dns"
+    """A query over UDP that is answered with a record."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -43,6 +55,14 @@ class Way:
     address: str = ""
     """An IPv4 or IPv6 address; a name would need DNS. Empty if it is read from a pod."""
     port: int = 0
+    source: str = ""
+    """The own address to send from; empty for the one that the route gives."""
+    size: int = 0
+    """The size of an echo request with its IP header, in bytes; 0 for a small one."""
+    name: str = ""
+    """The address whose name a DNS query asks for."""
+    flow: int = 0
+    """Distinguishes ways that are otherwise equal, so that each gets a socket of its own."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -74,7 +94,7 @@ class Proof:
     """
     reaches: tuple[Reach, ...] = ()
     pings: tuple[Ping, ...] = ()
-    """Sent from the node itself, not from a pod."""
+    """Sent from the node itself, or from the CNI's own endpoint."""
     untried: str = ""
     """Why nothing was tried. Set only if the operator has not enabled targets."""
 
@@ -159,15 +179,12 @@ def answers_of(proof: Proof, before: tuple[str, ...] | Unknown | None) -> dict[s
     if proof.reaches:
         lost = any(not reach.reached and reach.target in known for reach in proof.reaches)
         found[TARGETS] = CheckAnswer.FAIL if lost else CheckAnswer.PASS
-    groups: defaultdict[str, list[Ping]] = defaultdict(list)
-    for ping in proof.pings:
-        groups[f"{ping.group} over {ping.family}"].append(ping)
-    for kind, pings in groups.items():
+    for group, pings in grouped(proof.pings).items():
         failed, _, _ = judge_pings(pings, before)
         answered = (
             CheckAnswer.PASS if any(ping.answered for ping in pings) else CheckAnswer.NO_VERDICT
         )
-        found[kind] = CheckAnswer.FAIL if failed else answered
+        found[subject_of(*group)] = CheckAnswer.FAIL if failed else answered
     return found
 
 

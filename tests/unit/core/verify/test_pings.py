@@ -5,10 +5,15 @@ from random import Random
 
 import pytest
 
-from tests.unit.core.verify.samples import link, route
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.facts import Address, Network
-from trialboot.core.verify.pings import Group, Ping, judge_pings, remembered_pings, tunnel_ends
+from trialboot.core.verify.pings import (
+    Group,
+    Ping,
+    judge_pings,
+    may_lie_elsewhere,
+    promised_pings,
+    remembered_pings,
+)
 from trialboot.core.verify.proof import Proof, Reach, proof_check, remembered
 from trialboot.core.verify.verdict import CheckAnswer
 
@@ -33,8 +38,8 @@ def lost(before: tuple[Ping, ...], now: tuple[Ping, ...]) -> list[str]:
 
 
 PODS = "no pod of this node answers a ping over"
-KNOWN = "known ones did on the last sound boot"
-NODES = "no tunnel of another node answers a ping over"
+KNOWN = "that worked on the last sound boot"
+NODES = "no pod network of another node answers over"
 DNS, WEB, VPN = pod("coredns"), pod("nginx"), mute("openvpn")
 
 
@@ -85,7 +90,7 @@ def test_only_the_loss_of_all_fails(
 def test_silence_after_a_lost_record_is_undecided() -> None:
     assert judge_pings((mute("coredns"), node("10.244.1.0")), Unknown("torn")) == (
         [],
-        [f"{PODS} IPv4 (1 asked: coredns); whether one did before is not known: torn"],
+        [f"{PODS} IPv4 (1 asked: coredns); whether that worked before is not known: torn"],
         [],
     )
 
@@ -94,7 +99,7 @@ def test_silence_of_which_nothing_is_known_is_told() -> None:
     assert judge_pings((mute(),), None) == (
         [],
         [],
-        [f"{PODS} IPv4 (1 asked); too little is known of them from before"],
+        [f"{PODS} IPv4 (1 asked); too little is known from before"],
     )
 
 
@@ -142,32 +147,59 @@ def test_a_healthy_reboot_passes_whatever_comes_and_goes() -> None:
         assert (seed, lost(boot(), boot())) == (seed, [])
 
 
-FLANNEL = Network(
-    links=(link("eth0"), link("flannel.1", "vxlan"), link("cilium_host", "veth")),
-    addresses=(Address(link="flannel.1", address="10.244.0.0/32", scope=0),),
-    routes=tuple(
-        route(to, gateway=gateway, device=over)
-        for to, gateway, over in (
-            ("default", "10.0.0.1", "eth0"),
-            ("10.244.0.0/24", "10.244.0.0", "flannel.1"),
-            ("10.244.2.0/24", "10.244.2.0", "flannel.1"),
-            ("10.244.1.0/24", "10.244.1.0", "flannel.1"),
-            ("10.244.3.0/24", "10.0.0.3", "flannel.1"),
-            ("10.244.4.0/24", "", "flannel.1"),
-            ("10.244.5.0/24", "10.244.5.0", "eth0"),
-            ("10.0.1.0/24", "10.0.0.71", "cilium_host"),
-            ("default", "10.244.1.0", "flannel.1"),
-        )
-    ),
-    rules=(),
-    attachments=(),
+def test_one_node_under_two_names_is_still_one_node() -> None:
+    by_route, by_pod = node("10.244.1.0"), node("n2")
+    silent = tuple(replace(ping, answered=False) for ping in (by_route, by_pod, node("n3")))
+    assert lost((by_route, by_pod), silent[:2]) == []
+    assert len(lost((by_route, by_pod, node("n3")), silent)) == 1
+
+
+def test_a_sentence_names_only_the_first_members() -> None:
+    (note,) = judge_pings([node(f"n{number}", answered=False) for number in range(9)], ())[2]
+    assert "(9 asked: n0, n1, n2, n3, ...)" in note
+
+
+@pytest.mark.parametrize("group", [Group.API, Group.DNS, Group.FULL_SIZE, Group.EGRESS])
+def test_one_known_member_is_enough_and_its_error_is_quoted(group: Group) -> None:
+    before = Ping(group=group, family="IPv4", names=("it",), answered=True)
+    now = replace(before, answered=False, why="10.96.0.1 port 443: no answer")
+    (reason,) = lost((before,), (now,))
+    assert reason.endswith(f" over IPv4 (10.96.0.1 port 443: no answer); {KNOWN}")
+    assert lost((now,), (now,)) == []
+
+
+def test_each_group_that_answered_is_a_line_of_the_contract() -> None:
+    stored = (
+        "gateway",
+        "ping api IPv4 connects",
+        "ping dns IPv6 from any pod",
+        "ping egress IPv4 from cni0 to the gateway",
+        "ping full-size IPv4 n2 at 1450",
+        "ping nodes IPv4 10.244.1.0",
+        "ping nodes IPv4 10.244.2.0",
+        "ping pods IPv4 coredns",
+    )
+    assert [line for _, line in promised_pings(stored)] == [
+        "reach: own pods over IPv4: coredns",
+        "reach: other nodes over IPv4: 10.244.1.0, 10.244.2.0",
+        "reach: full MTU over IPv4: n2 at 1450",
+        "reach: API Service over IPv4: connects",
+        "reach: cluster DNS over IPv6: from any pod",
+        "reach: pod egress over IPv4: from cni0 to the gateway",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("subject", "elsewhere"),
+    [
+        ("reach: own pods over IPv4", False),
+        ("reach: API Service over IPv4", False),
+        ("reach: other nodes over IPv6", True),
+        ("reach: full MTU over IPv4", True),
+        ("reach: cluster DNS over IPv4", True),
+        ("reach: pod egress over IPv4", True),
+        ("link: eth0", False),
+    ],
 )
-
-
-def test_the_ends_of_tunnels_are_gateways_that_only_the_tunnel_reaches() -> None:
-    assert tunnel_ends(FLANNEL) == ("10.244.1.0", "10.244.2.0")
-
-
-@pytest.mark.parametrize("part", ["links", "routes", "addresses"])
-def test_what_cannot_be_read_has_no_tunnels(part: str) -> None:
-    assert tunnel_ends(replace(FLANNEL, **{part: Unknown("netlink")})) == ()
+def test_only_what_needs_another_host_may_lie_elsewhere(subject: str, elsewhere: bool) -> None:
+    assert may_lie_elsewhere(subject) is elsewhere

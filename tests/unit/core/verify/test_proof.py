@@ -168,7 +168,7 @@ def test_what_was_reached_is_remembered_and_nothing_is_forgotten_for_want_of_a_p
 
 # --- an answer for each kind of packet --------------------------------------------------------
 
-PODS = "pod of this node over IPv4"
+PODS = "reach: own pods over IPv4"
 
 
 def sent(*, gateway: bool, pod: bool) -> Proof:

@@ -1,0 +1,145 @@
+"""Finds in a node's links and routes where its pings can go, and from which addresses."""
+
+from collections.abc import Iterable
+from ipaddress import ip_address, ip_interface, ip_network
+from typing import Final
+
+from trialboot.core.dataclass import dataclass
+from trialboot.core.verify.cni import pod_class
+from trialboot.core.verify.facts import INET, INET6, MAIN, Address, Network, Route, or_empty
+
+_TUNNELS: Final = frozenset({"vxlan", "geneve"})
+_POD_BRIDGES: Final = frozenset({"cni0", "kube-bridge", "antrea-gw0"})
+"""Links that are the gateway of a node's pods, and are known as such without a pod."""
+_CNI_LINKS: Final = frozenset(
+    {"cilium_host", "flannel.1", "flannel-v6.1", "vxlan.calico", "vxlan-v6.calico", "tunl0"}
+)
+"""Other links on which a CNI gives the node an address of the pod network."""
+_CLUSTER_BITS: Final = 8
+"""Only the 256 blocks around a node's own are taken for pod networks of the same cluster."""
+_MTU: Final = "mtu "
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, order=True)
+class Peer:
+    """Another node, and addresses in its pod network."""
+
+    name: str
+    """Its name in the cluster, or an address if only routes show it."""
+    addresses: tuple[str, ...]
+
+
+def is_usable(address: str) -> bool:
+    """Return whether a text is the unicast address of another host, and not link-local."""
+    try:
+        parsed = ip_address(address)
+    except ValueError:
+        return False
+    special = parsed.is_loopback, parsed.is_link_local, parsed.is_multicast, parsed.is_unspecified
+    return not any(special)
+
+
+def addresses_of(network: Network) -> frozenset[str]:
+    """Return all addresses of the node itself."""
+    return frozenset(one.address.partition("/")[0] for one in or_empty(network.addresses))
+
+
+def tunnel_ends(network: Network) -> tuple[str, ...]:
+    """Return the addresses of other nodes that are reachable only through a tunnel.
+
+    flannel and Calico route each node's pods via the tunnel's address on that node, which is
+    inside that node's pod network. A gateway outside that network is reached without the tunnel.
+    """
+    tunnels = {link.name for link in or_empty(network.links) if link.kind in _TUNNELS}
+    ends = {
+        route.gateway
+        for route in _routes_via_others(network)
+        if route.link in tunnels and _contains(route, route.gateway)
+    }
+    return tuple(sorted(ends))
+
+
+def bridge_ends(network: Network, known: Iterable[str]) -> tuple[str, ...]:
+    """Return the address of the pods' bridge on each node that a plain route leads to.
+
+    All nodes of a cluster put their bridge at the same place in a block of the same size, so this
+    node's bridge shows where the others are. A drained node may have no bridge after a boot. Then
+    the `known` addresses, which answered before, count while a route still leads to them.
+    """
+    routers = {route.gateway for route in _default_routes(network)}
+    bridges = [ip_interface(one.address) for one in _bridge_addresses(network)]
+    earlier = [address for address in known if is_usable(address)]
+    ends: dict[str, str] = {}
+    for route in sorted(_routes_via_others(network)):
+        if route.gateway in routers or _contains(route, route.gateway):
+            continue
+        block = ip_network(route.destination)
+        derived = (
+            str(block[int(bridge.ip) - int(bridge.network.network_address)])
+            for bridge in bridges
+            if bridge.network.prefixlen == block.prefixlen > _CLUSTER_BITS
+            and bridge.ip in block.supernet(_CLUSTER_BITS)
+        )
+        for address in (*derived, *(one for one in earlier if _contains(route, one))):
+            ends.setdefault(route.gateway, address)  # a node with two blocks is still one node
+    return tuple(sorted(ends.values()))
+
+
+def pod_network_addresses(network: Network) -> tuple[Address, ...]:
+    """Return the addresses that the node itself has in the pod network, without prefix length."""
+    others = (one for one in _global_addresses(network) if one.link in _CNI_LINKS)
+    return tuple(
+        Address(link=one.link, address=one.address.partition("/")[0], scope=one.scope)
+        for one in (*_bridge_addresses(network), *others)
+    )
+
+
+def default_gateways(network: Network) -> tuple[str, ...]:
+    """Return the default gateways of the main table that are not link-local."""
+    return tuple(sorted({r.gateway for r in _default_routes(network) if is_usable(r.gateway)}))
+
+
+def mtu_towards(network: Network, address: str) -> int:
+    """Return the MTU of the main table's route to an address; 0 if there is no such route."""
+    family = INET6 if ":" in address else INET
+    routes = [route for route in _main_routes(network) if route.family == family]
+    matching = [r for r in routes if r.destination == "default" or _contains(r, address)]
+    if not matching:
+        return 0
+    route = max(matching, key=lambda r: int(r.destination.partition("/")[2] or 0))
+    own = (int(words.split()[-1]) for words in route.more if words.startswith(_MTU))
+    of_link = (link.mtu for link in or_empty(network.links) if link.name == route.link)
+    return min((*own, *of_link), default=0)
+
+
+def _main_routes(network: Network) -> list[Route]:
+    return [r for r in or_empty(network.routes) if r.table == MAIN and r.kind == "unicast"]
+
+
+def _default_routes(network: Network) -> list[Route]:
+    return [route for route in _main_routes(network) if route.destination == "default"]
+
+
+def _routes_via_others(network: Network) -> list[Route]:
+    """Return the routes to networks behind another host; none if the own addresses are unknown."""
+    own = addresses_of(network)
+    return [
+        route
+        for route in or_empty(network.routes)
+        if own and route.gateway not in {"", *own} and route.destination != "default"
+    ]
+
+
+def _contains(route: Route, address: str) -> bool:
+    return ip_address(address) in ip_network(route.destination)
+
+
+def _global_addresses(network: Network) -> list[Address]:
+    return [one for one in or_empty(network.addresses) if one.scope == 0]
+
+
+def _bridge_addresses(network: Network) -> list[Address]:
+    bridges = {link.master for link in or_empty(network.links) if pod_class(link.name)}
+    uplinks = {route.link for route in _default_routes(network)}  # pods may be bridged to the LAN
+    links = (bridges | _POD_BRIDGES) - uplinks
+    return [one for one in _global_addresses(network) if one.link in links]

@@ -1,0 +1,48 @@
+"""Reads the nodes that Cilium knows, because its routes name no address on another node.
+
+From 1.16 on the agent writes them to its state folder, at most once a minute
+(cilium/cilium: pkg/node/manager, pkg/node/types).
+"""
+
+import json
+from typing import Any, Final
+
+from trialboot.core.facts import Unknown
+from trialboot.core.verify.peers import Peer
+from trialboot.host.door import Host
+from trialboot.host.reading import printable, read_whole
+
+PATH: Final = "/run/cilium/state/nodes.json"
+_MAX_BYTES: Final = 8 << 20
+_KEYS: Final = frozenset({"Name", "IPAddresses", "Type", "IP", "IPv4HealthIP", "IPv6HealthIP"})
+"""The keys that are kept while parsing. Labels and annotations are most of the file."""
+
+
+def read_cilium_nodes(host: Host) -> tuple[Peer, ...] | Unknown:
+    """Read all nodes, including this one; empty on a host without the file."""
+    try:
+        return parse_nodes(read_whole(host.path(PATH), _MAX_BYTES))
+    except FileNotFoundError:
+        return ()
+    except OSError as error:
+        return Unknown(f"{PATH}: {error.strerror}")
+
+
+def parse_nodes(raw: bytes) -> tuple[Peer, ...] | Unknown:
+    """Return each node with the addresses of its `cilium_host` and of its health endpoint."""
+    try:
+        nodes = json.loads(raw, object_hook=lambda one: {k: one[k] for k in _KEYS & one.keys()})
+        return tuple(map(_peer, nodes))
+    except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
+        return Unknown(f"{PATH}: not a list of nodes")
+
+
+def _peer(node: Any) -> Peer:
+    routers = (
+        one.get("IP") for one in node.get("IPAddresses") or () if one["Type"] == "CiliumInternalIP"
+    )
+    addresses = (*routers, node.get("IPv4HealthIP"), node.get("IPv6HealthIP"))
+    return Peer(
+        name=printable(str(node["Name"])),
+        addresses=tuple(one for one in addresses if one and isinstance(one, str)),
+    )

@@ -1,0 +1,218 @@
+"""The default pings on a real kernel: which faults fail a boot, and which changes do not."""
+
+import time
+from collections.abc import Callable
+from contextlib import ExitStack
+from typing import TypeAlias, get_args
+
+import pytest
+
+from tests.host.clusternet import API, DNS, MASQUERADE, OTHERS, Cluster, Routing
+from tests.host.conftest import Inside, sh
+from tests.host.netprocesses import within
+from trialboot.config import Config, Prove
+from trialboot.core.verify.pingplan import order_of
+from trialboot.core.verify.pings import promised_pings
+from trialboot.core.verify.proof import Proof, answers_of, proof_check, remembered
+from trialboot.core.verify.verdict import CheckAnswer
+from trialboot.host.door import Host
+from trialboot.verify import proof as proving
+from trialboot.writers import store
+
+pytestmark = pytest.mark.host
+
+Change: TypeAlias = Callable[[Cluster], object]
+SECONDS = 1.0
+
+
+def send_pings(cluster: Cluster, ignore: tuple[str, ...] = ()) -> Proof:
+    store.save(Host(), proving.ORDER, order_of(cluster.view(), ignore))
+    return proving.prove(Host(), Config(prove=Prove(seconds=SECONDS)))
+
+
+def nothing(_: Cluster) -> None:
+    """Leave the cluster as it is."""
+
+
+def compare(
+    inside: Inside, routing: Routing, change: Change, prepare: Change = nothing
+) -> tuple[tuple[str, ...], Proof, float]:
+    """Return what a sound boot stores, the pings after a change, and how long these took."""
+
+    def run() -> tuple[tuple[str, ...], Proof, float]:
+        with ExitStack() as stack:
+            cluster = Cluster(stack, routing)
+            cluster.start()
+            sh("mount -t tmpfs tmpfs /var/lib")
+            prepare(cluster)
+            before = remembered(send_pings(cluster), ())
+            store.save(Host(), store.REACHED, before)
+            change(cluster)
+            began = time.monotonic()
+            return before, send_pings(cluster), time.monotonic() - began
+
+    result: tuple[tuple[str, ...], Proof, float] = inside(run)
+    return result
+
+
+def broken(before: tuple[str, ...], now: Proof) -> set[str]:
+    failed = (k for k, answer in answers_of(now, before).items() if answer is CheckAnswer.FAIL)
+    return {kind.removeprefix("reach: ").removesuffix(" over IPv4") for kind in failed}
+
+
+@pytest.mark.parametrize(
+    ("routing", "nodes", "sizes", "senders"),
+    [
+        ("flannel", "10.244.2.0, 10.244.3.0, ", 1450, ("cni0", "flannel.1")),
+        ("routes", "10.244.2.1, 10.244.3.1, ", 1500, ("cni0",)),
+        ("cilium", "", 1450, ("cilium_host", "lxc_health")),
+    ],
+)
+def test_a_healthy_node_learns_every_line(
+    inside: Inside, routing: Routing, nodes: str, sizes: int, senders: tuple[str, ...]
+) -> None:
+    before, now, _ = compare(inside, routing, nothing)
+    large = ", ".join(f"{name} at {sizes}" for name in f"{nodes}n2, n3".split(", "))
+    egress = ", ".join(f"from {link} to the gateway" for link in senders)
+    assert [line for _, line in promised_pings(before)] == [
+        "reach: own pods over IPv4: sleep",
+        f"reach: other nodes over IPv4: {nodes}DNS pods, n2, n3",
+        f"reach: full MTU over IPv4: {large}",
+        "reach: API Service over IPv4: connects",
+        "reach: cluster DNS over IPv4: from a pod on another node, from any pod",
+        f"reach: pod egress over IPv4: {egress}",
+    ]
+    check = proof_check(now, before)
+    assert (check.answer, check.notes) == (CheckAnswer.PASS, ())
+
+
+def lose_services(_: Cluster) -> None:
+    sh("iptables -t nat -F OUTPUT")
+
+
+def refuse_api_service(_: Cluster) -> None:
+    sh(f"iptables -t nat -D OUTPUT 1\nip addr add {API} dev lo")
+
+
+def drop_dns(_: Cluster) -> None:
+    sh("iptables -A OUTPUT -p udp --dport 53 -j DROP")
+
+
+def lose_masquerading(_: Cluster) -> None:
+    sh(f"iptables -t nat -D {MASQUERADE}")
+
+
+def drop_pod_traffic(cluster: Cluster) -> None:
+    match = "-s 10.244.0.0/16" if cluster.routing == "routes" else "-p udp --dport 8472"
+    sh(f"iptables -A INPUT -i eth0 {match} -j DROP")
+
+
+def shrink_mtu(cluster: Cluster, nodes: tuple[int, ...] = (1,)) -> None:
+    tunnel = {"flannel": "flannel.1", "cilium": "cilium_host"}.get(cluster.routing)
+    for number in nodes:
+        cluster.run(number, "ip link set eth0 mtu 1280")
+        if tunnel:
+            cluster.run(number, f"ip link set {tunnel} mtu 1230")
+
+
+def drop_large_frames(cluster: Cluster) -> None:
+    within(cluster.router, "ip link set port1 mtu 1280")
+
+
+FAULTS = [
+    (lose_services, {"API Service", "cluster DNS"}),
+    (refuse_api_service, {"API Service"}),
+    (drop_dns, {"cluster DNS"}),
+    (lose_masquerading, {"pod egress"}),
+    (drop_pod_traffic, {"other nodes", "cluster DNS"}),
+    (shrink_mtu, {"full MTU"}),
+    (drop_large_frames, {"full MTU"}),
+]
+
+
+@pytest.mark.parametrize("routing", get_args(Routing))
+@pytest.mark.parametrize(("fault", "subjects"), FAULTS, ids=[f.__name__ for f, _ in FAULTS])
+def test_a_fault_breaks_its_lines_and_no_others(
+    inside: Inside, routing: Routing, fault: Change, subjects: set[str]
+) -> None:
+    before, now, _ = compare(inside, routing, fault)
+    assert broken(before, now) == subjects
+
+
+def test_all_pings_time_out_together(inside: Inside) -> None:
+    before, now, seconds = compare(inside, "flannel", lambda _: sh("iptables -A INPUT -j DROP"))
+    known = "no answer); that worked on the last sound boot"
+    assert proof_check(now, before).reasons[-2:] == (
+        f"the API server's Service does not connect over IPv4 ({API} port 443: {known}",
+        f"the cluster's DNS does not answer over IPv4 ({DNS} port 53: {known}",
+    )
+    assert seconds < len(now.pings) * SECONDS, "one after the other they would take twice as long"
+
+
+def drain_and_reboot(cluster: Cluster) -> None:
+    """Leave node 1 without pods and without their bridge."""
+    sh("ip link del veth0000000a\nip link del cni0")
+    cluster.move_dns()
+
+
+def test_a_drained_node_without_its_bridge_still_pings_the_other_bridges(inside: Inside) -> None:
+    def fault(cluster: Cluster) -> None:
+        drain_and_reboot(cluster)
+        drop_pod_traffic(cluster)
+
+    before, now, _ = compare(inside, "routes", fault)
+    assert broken(before, now) == {"other nodes"}
+
+
+def ignore_pings_at_the_gateway(cluster: Cluster) -> None:
+    within(cluster.router, "sh -c 'echo 1 > /proc/sys/net/ipv4/icmp_echo_ignore_all'")
+
+
+def test_the_api_server_shows_the_egress_if_the_gateway_ignores_pings(inside: Inside) -> None:
+    before, now, _ = compare(inside, "routes", lose_masquerading, ignore_pings_at_the_gateway)
+    assert "ping egress IPv4 from cni0 to the API server" in before
+    assert broken(before, now) == {"pod egress"}
+
+
+def lose_one_node(cluster: Cluster) -> None:
+    cluster.run(2, "ip link set eth0 down")
+    cluster.move_dns(3)
+
+
+def lower_mtu_everywhere(cluster: Cluster) -> None:
+    shrink_mtu(cluster, (1, *OTHERS))
+
+
+def move_dns_here(cluster: Cluster) -> None:
+    cluster.move_dns(1)
+
+
+@pytest.mark.parametrize("routing", ["flannel", "routes"])
+@pytest.mark.parametrize(
+    "change",
+    [
+        lose_one_node,
+        lower_mtu_everywhere,
+        move_dns_here,
+        drain_and_reboot,
+        ignore_pings_at_the_gateway,
+    ],
+)
+def test_a_change_elsewhere_breaks_nothing(
+    inside: Inside, routing: Routing, change: Change
+) -> None:
+    before, now, _ = compare(inside, routing, change)
+    assert proof_check(now, before).answer is CheckAnswer.PASS
+
+
+def test_a_policy_that_admits_no_other_node_to_dns_pods_breaks_nothing(inside: Inside) -> None:
+    def add_policy(cluster: Cluster) -> None:
+        for number in OTHERS:
+            cluster.run(number, f"iptables -A INPUT -d 10.244.{number}.2 -j DROP")
+        cluster.move_dns(1)
+
+    before, now, _ = compare(inside, "flannel", lambda c: c.move_dns(*OTHERS), add_policy)
+    assert "ping dns IPv4 from any pod" in before
+    check = proof_check(now, before)
+    assert check.answer is CheckAnswer.PASS
+    assert check.notes[0].startswith("the cluster's DNS does not answer")

@@ -1,0 +1,124 @@
+"""Which addresses a node's links and routes give to its pings."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.verify.recorded import recorded
+from tests.unit.core.verify.samples import link, route
+from trialboot.core.facts import Unknown
+from trialboot.core.verify.facts import Address, Network, Route, or_empty
+from trialboot.core.verify.peers import (
+    bridge_ends,
+    default_gateways,
+    is_usable,
+    mtu_towards,
+    pod_network_addresses,
+    tunnel_ends,
+)
+
+FLANNEL = Network(
+    links=(link("eth0"), link("flannel.1", "vxlan"), link("cilium_host", "veth")),
+    addresses=(Address(link="flannel.1", address="10.244.0.0/32", scope=0),),
+    routes=tuple(
+        route(to, gateway=gateway, device=over)
+        for to, gateway, over in (
+            ("default", "10.0.0.1", "eth0"),
+            ("10.244.0.0/24", "10.244.0.0", "flannel.1"),
+            ("10.244.2.0/24", "10.244.2.0", "flannel.1"),
+            ("10.244.1.0/24", "10.244.1.0", "flannel.1"),
+            ("10.244.3.0/24", "10.0.0.3", "flannel.1"),
+            ("10.244.4.0/24", "", "flannel.1"),
+            ("10.244.5.0/24", "10.244.5.0", "eth0"),
+            ("10.0.1.0/24", "10.0.0.71", "cilium_host"),
+            ("default", "10.244.1.0", "flannel.1"),
+        )
+    ),
+    rules=(),
+    attachments=(),
+)
+HOST_GW, _ = recorded("flannel-host-gw")
+BRIDGES = ("10.244.27.1", "10.244.84.1")
+
+
+def with_routes(network: Network, *routes: Route) -> Network:
+    return replace(network, routes=(*or_empty(network.routes), *routes))
+
+
+def test_the_ends_of_tunnels_are_gateways_that_only_the_tunnel_reaches() -> None:
+    assert tunnel_ends(FLANNEL) == ("10.244.1.0", "10.244.2.0")
+
+
+@pytest.mark.parametrize("part", ["links", "routes", "addresses"])
+def test_what_cannot_be_read_has_no_tunnels(part: str) -> None:
+    assert tunnel_ends(replace(FLANNEL, **{part: Unknown("netlink")})) == ()
+
+
+@pytest.mark.parametrize(
+    ("name", "bridges", "sources"),
+    [
+        ("flannel-host-gw", BRIDGES, ["10.244.44.1"]),
+        ("kube-router", ("10.244.2.1", "10.244.3.1"), ["10.244.1.1"]),
+        ("flannel-vxlan", (), ["10.244.8.1", "10.244.8.0"]),
+        ("cilium-vxlan", (), ["10.77.1.149"]),
+        ("calico", (), []),
+        ("aws", (), []),
+    ],
+)
+def test_recorded_nodes_show_the_other_bridges_and_their_own_pod_addresses(
+    name: str, bridges: tuple[str, ...], sources: list[str]
+) -> None:
+    network, _ = recorded(name)
+    assert bridge_ends(network, ()) == bridges
+    assert [one.address for one in pod_network_addresses(network)] == sources
+
+
+@pytest.mark.parametrize(
+    ("destination", "gateway"),
+    [
+        pytest.param("192.168.50.0/24", "10.0.0.99", id="far from the pod network"),
+        pytest.param("10.244.128.0/20", "10.0.0.99", id="of another size"),
+        pytest.param("10.244.99.0/24", "10.0.0.1", id="behind the default gateway"),
+        pytest.param("10.244.99.0/24", "", id="on the link"),
+        pytest.param("10.244.99.0/24", "10.0.0.12", id="a second block of a node"),
+        pytest.param("fd00::/24", "fd01::1", id="of another family"),
+    ],
+)
+def test_other_routes_lead_to_no_further_node(destination: str, gateway: str) -> None:
+    more = with_routes(HOST_GW, route(destination, gateway=gateway, device="eth0"))
+    assert bridge_ends(more, ()) == BRIDGES
+
+
+def test_without_a_bridge_the_known_addresses_count_while_a_route_leads_to_them() -> None:
+    own = tuple(one for one in or_empty(HOST_GW.addresses) if one.link != "cni0")
+    drained = replace(HOST_GW, addresses=own)
+    assert bridge_ends(drained, ()) == ()
+    assert bridge_ends(drained, ("n2", "10.244.27.1", "10.244.9.1")) == ("10.244.27.1",)
+
+
+def test_a_bridge_that_is_the_uplink_is_not_the_pod_network() -> None:
+    bridged = with_routes(HOST_GW, route("default", gateway="10.244.44.9", device="cni0"))
+    assert pod_network_addresses(bridged) == ()
+
+
+def test_a_link_local_gateway_is_no_target() -> None:
+    both = with_routes(HOST_GW, route("default", gateway="fe80::1", device="eth0"))
+    assert default_gateways(both) == ("10.0.0.1",)
+
+
+@pytest.mark.parametrize(
+    "address", ["", "n2", "127.0.0.1", "169.254.1.1", "224.0.0.1", "::", "fe80::1"]
+)
+def test_only_unicast_addresses_of_other_hosts_are_usable(address: str) -> None:
+    assert not is_usable(address)
+
+
+def test_the_mtu_is_that_of_the_longest_route_or_of_its_link() -> None:
+    tunnel = replace(
+        route("10.244.7.0/24", gateway="", device="eth0"), more=("onlink", "mtu 1450")
+    )
+    network = with_routes(HOST_GW, tunnel)
+    mtus = [
+        mtu_towards(network, one) for one in ("10.244.7.1", "10.244.27.1", "10.1.1.1", "fd::1")
+    ]
+    assert mtus == [1450, 1500, 1500, 0]
