@@ -257,6 +257,7 @@ def test_a_refusal_of_the_last_sound_boot_does_not_explain_a_crash_loop() -> Non
     new, usual = agent_check(CLEAN, looping), agent_check(USUAL, looping)
     assert (new.answer, new.conclusive) == (CheckAnswer.FAIL, True)
     assert (usual.answer, usual.conclusive) == (CheckAnswer.FAIL, False)
+    assert agent_check(replace(CLEAN, refusals=None), looping) == new
 
 
 # --- a trial before which nothing was learned ----------------------------------------------------
