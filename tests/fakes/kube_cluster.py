@@ -1,4 +1,4 @@
-"""What the fake API server knows: Nodes, their pods and Events, and the fleet's board.
+"""What the fake API server knows: Nodes, their pods, two Services, Events, and the fleet's board.
 
 It answers what trialboot asks, as a real kube-apiserver does: `tests/system/twins.py` compares
 them. Anything else it does not know, and says so: a fake that says yes is a defect.
@@ -28,6 +28,13 @@ BOARD, NAMESPACE = "trialboot-fleet", "trialboot-system"
 BOARD_PATH: Final = f"/api/v1/namespaces/{NAMESPACE}/configmaps/{BOARD}"
 VERSION: Final = {"major": "1", "minor": "34"}
 
+SYSTEM: Final = "/api/v1/namespaces/kube-system"
+_DEFAULT: Final = "/api/v1/namespaces/default"
+_API_SERVICE: Final = {
+    "kind": "Service",
+    "metadata": {"name": "kubernetes"},
+    "spec": {"clusterIP": "10.96.0.1", "ports": [{"port": 443}]},
+}
 _EVENTS: Final = "/api/v1/namespaces/default/events"
 
 
@@ -125,6 +132,9 @@ class Cluster:
     """The ConfigMap of the fleet."""
     has_role: bool = False
     """The nodes may read and change the board."""
+    dns: Body | None = None
+    """The Service of the cluster's DNS."""
+    dns_endpoints: Body | None = None
     pods: Pods = field(init=False)
     version: int = 200
 
@@ -149,6 +159,22 @@ class Cluster:
             "spec": {},
             "status": {"conditions": [ready]},
         }
+
+    def report_boot(self, name: str, boot: str) -> None:
+        """Report the id of a boot, as the kubelet does once it has started."""
+        self._keep_node(name, {"status": {"nodeInfo": {"bootID": boot}}}, "kubelet")
+
+    def set_dns(self, address: str, *backends: str) -> None:
+        """Create the Service of the cluster's DNS anew, with these ready endpoints."""
+        metadata = {"name": "kube-dns", "labels": {"k8s-app": "kube-dns"}}
+        ports = [{"port": 53, "protocol": "UDP"}]
+        spec = {"clusterIP": address, "ports": ports}
+        self.dns = {"kind": "Service", "metadata": metadata, "spec": spec}
+        identified = {**metadata, "uid": self.next_version()}
+        self.dns_endpoints = {"kind": "Endpoints", "metadata": identified}
+        if backends:
+            addresses = [{"ip": backend} for backend in backends]
+            self.dns_endpoints["subsets"] = [{"addresses": addresses, "ports": ports}]
 
     def change_node(self, name: str, patch: Body, manager: str) -> None:
         """Patch a Node, past all rules."""
@@ -180,6 +206,10 @@ class Cluster:
             ("PATCH", f"{own}/status"): self._patch_node,
             ("POST", _EVENTS): self._create_event,
             ("GET", "/api/v1/pods"): self._get_pods,
+            ("GET", f"{_DEFAULT}/services/kubernetes"): lambda *_: Success(200, _API_SERVICE),
+            ("GET", f"{_DEFAULT}/endpoints/kubernetes"): self._get_endpoints,
+            ("GET", f"{SYSTEM}/services"): self._list_dns,
+            ("GET", f"{SYSTEM}/endpoints/kube-dns"): self._get_endpoints,
             ("GET", BOARD_PATH): self._get_board,
             ("PATCH", BOARD_PATH): self._patch_board,
         }
@@ -227,6 +257,18 @@ class Cluster:
         if "watch" in asked.query:
             return Success(200, self.pods.watched(node, int(asked.query["resourceVersion"])))
         return Success(200, self.pods.listed(node, str(self.version)))
+
+    def _list_dns(self, _node: str, asked: Asked) -> Success:
+        if asked.query.get("labelSelector") != "k8s-app=kube-dns":
+            raise unknown("other Services than that of DNS")
+        return Success(200, {"kind": "ServiceList", "items": [self.dns] if self.dns else []})
+
+    def _get_endpoints(self, _node: str, asked: Asked) -> Success:
+        """Answer as an API server on the loopback address does, which has no endpoint itself."""
+        name = asked.path.rpartition("/")[2]
+        if name != "kube-dns" or self.dns_endpoints is None:
+            raise not_found(name, "endpoints")
+        return Success(200, self.dns_endpoints)
 
     def _get_board(self, node: str, asked: Asked) -> Success:
         if not self.has_role:

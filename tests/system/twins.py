@@ -10,13 +10,14 @@ from typing import Any, Final
 from urllib.parse import urlencode
 
 from tests.fakes.kube_answers import Asked, Body, Refused, Success
-from tests.fakes.kube_cluster import BOARD, BOARD_PATH, MERGE, NAMESPACE, Cluster, Pods
+from tests.fakes.kube_cluster import BOARD, BOARD_PATH, MERGE, NAMESPACE, SYSTEM, Cluster, Pods
 from tests.system.kubeserver import KubeServer
 
 _NODES: Final = "/api/v1/nodes"
 _PODS: Final = "/api/v1/namespaces/default/pods"
 _EVENTS: Final = "/api/v1/namespaces/default/events"
 _BINDINGS: Final = f"/apis/rbac.authorization.k8s.io/v1/namespaces/{NAMESPACE}/rolebindings"
+_DNS: Final = (f"{SYSTEM}/services/kube-dns", f"{SYSTEM}/endpoints/kube-dns")
 _AT_ONCE: Final = {"gracePeriodSeconds": 0}
 
 
@@ -42,7 +43,7 @@ class Real:
     def empty(self) -> None:
         self.versions.clear()
         self._has_role = self._server.ask("GET", f"{_BINDINGS}/{BOARD}")[0] == 200
-        for path in (_NODES, _PODS, _EVENTS, BOARD_PATH):
+        for path in (_NODES, _PODS, _EVENTS, BOARD_PATH, *_DNS):
             self.do("DELETE", path, _AT_ONCE)
 
     def give_role(self, *, is_given: bool) -> None:
@@ -125,6 +126,20 @@ class TwinCluster(Cluster):
         super().change_node(name, patch, manager)
         made = self._real.do("PATCH", f"{_NODES}/{name}", patch, manager)
         self._compare(f"{manager} changes {name}", self.nodes[name], made)
+
+    def report_boot(self, name: str, boot: str) -> None:
+        super().report_boot(name, boot)
+        patch = {"status": {"nodeInfo": {"bootID": boot}}}
+        self._real.do("PATCH", f"{_NODES}/{name}/status", patch, "kubelet")
+
+    def set_dns(self, address: str, *backends: str) -> None:
+        super().set_dns(address, *backends)
+        for path in _DNS:
+            self._real.do("DELETE", path)
+        for path, body in zip(_DNS, (self.dns, self.dns_endpoints), strict=True):
+            self._real.do(
+                "POST", path.rpartition("/")[0], {**body, "metadata": self.dns["metadata"]}
+            )
 
     def add_board(self, data: Mapping[str, str]) -> None:
         super().add_board(data)
@@ -211,6 +226,7 @@ def _node(node: Body) -> Body:
         "annotations": node["metadata"].get("annotations"),
         "spec": node["spec"],
         "conditions": node["status"].get("conditions"),
+        "boot": node["status"].get("nodeInfo", {}).get("bootID", ""),
         "cordoned by": {*_managers(node["metadata"])},
     }
 
@@ -240,11 +256,19 @@ def _pod(pod: Body) -> Any:
     }
 
 
+def _service(service: Body) -> Any:
+    spec = service["spec"]
+    return service["metadata"]["name"], spec["clusterIP"], [one["port"] for one in spec["ports"]]
+
+
 _READ: Final[Mapping[str | None, Callable[[Body], Any]]] = {
     "Node": _node,
     "ConfigMap": lambda board: board.get("data"),
     "Event": lambda event: {key: event[key] for key in event if key != "metadata"},
     "PodList": lambda pods: list(map(_pod, pods["items"])),
+    "Service": _service,
+    "ServiceList": lambda services: list(map(_service, services["items"])),
+    "Endpoints": lambda endpoints: endpoints.get("subsets"),
     "SelfSubjectReview": lambda review: review["status"]["userInfo"]["username"],
     None: lambda version: "major" in version and "minor" in version,
 }

@@ -186,7 +186,9 @@ def _sample_until_verdict(
         seen = replace(seen, cluster=view, young=frozenset(links - known if known else ()))
         known |= links
         checks, failures = checks_of(host, config, baseline, seen, failures)
-        checks += with_clear_losses(slow_checks.run_if_due(as_waiting(checks)), as_waiting(checks))
+        checks += with_clear_losses(
+            slow_checks.run_if_due(as_waiting(checks), view), as_waiting(checks)
+        )
         refusals = refusals_of_missing(checks, seen.cni)
         samples.append(Sample(at=at, checks=checks, refusals=refusals))
         verdict = judge_samples(samples, patience)

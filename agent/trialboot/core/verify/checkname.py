@@ -32,7 +32,7 @@ class CheckName(Word):
     PROCESSES = "processes", "Processes"
     LOAD = "load", "Load test of eBPF programs"
     OPERATOR = "operator", "Checks of your own"
-    PROOF = "proof", "Connections from pods"
+    PROOF = "proof", "Answers to packets"
 
     about: str
     parts: tuple[str, ...]

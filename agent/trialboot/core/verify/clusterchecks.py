@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.facts import Unknown
+from trialboot.core.regex import regex
 from trialboot.core.verify.checkname import CheckName
 from trialboot.core.verify.clusterpromises import (
     NodeReady,
@@ -32,16 +33,12 @@ from trialboot.core.verify.verdict import (
 )
 
 CHECKS: Final = (CheckName.NODE, CheckName.WORKLOADS, CheckName.RESOURCES)
-_WAITS_FOR_OTHERS: Final = frozenset(
-    {
-        "ErrImagePull",
-        "ImagePullBackOff",
-        "ErrImageNeverPull",
-        "RegistryUnavailable",
-        "CreateContainerConfigError",
-    }
+_LACKS_IMAGE: Final = frozenset(
+    {"ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "RegistryUnavailable"}
 )
-"""The kubelet's reasons for a container that lacks its image, a ConfigMap or a Secret."""
+"""The kubelet's reasons for a container whose image cannot be pulled."""
+_LACKS_OBJECT: Final = regex(r'^(?:configmap|secret) ".*" not found|^couldn.t find key ')
+"""The kubelet's messages for a container whose ConfigMap or Secret is gone or incomplete."""
 _RUNTIME_REFUSES: Final = frozenset({"StartError", "RunContainerError", "ContainerCannotRun"})
 """The kubelet's reasons for a container whose program was never started."""
 _EXITED: Final = "Error"
@@ -195,7 +192,7 @@ def _excuse(promised: Workload, pods: Sequence[NodePod], view: ClusterView) -> s
 def _lack(pod: NodePod, view: ClusterView) -> str:
     """Return what a pod waits for that only others can provide; empty if nothing."""
     for container in pod.containers:
-        if container.trouble in _WAITS_FOR_OTHERS:
+        if container.trouble in _LACKS_IMAGE or _LACKS_OBJECT.search(container.message):
             return f"waits for its image or its configuration ({container.trouble})"
     # In a small cluster the drain leaves the DNS pods without a node until this trial has ended.
     is_drained = all(other.workload for other in view.pods)

@@ -14,7 +14,7 @@ from trialboot.core.verify.checkname import CheckName
 from trialboot.core.verify.comparison import Case, case_of
 from trialboot.core.verify.contract import Contract
 from trialboot.core.verify.facts import Observation, or_empty
-from trialboot.core.verify.pings import OTHER_NODES
+from trialboot.core.verify.pings import OTHER_NODES, may_lie_elsewhere
 from trialboot.core.verify.verdict import Check, CheckAnswer, Finding, Verdict, broken_by, check_of
 from trialboot.core.words import Outcome
 
@@ -92,24 +92,19 @@ def mark_elsewhere(
     if isinstance(server, ApiServer) and not server.answered:
         outside |= {CheckName.CLUSTER, *_waiting_for_cluster(contract, seen)}
     clear = {subject for check in verdict.checks for subject in check.clear}
-    here = [one for one in broken_by(verdict.checks) - outside if not may_lie_elsewhere(one)]
-    return replace(verdict, elsewhere=not here and not clear)
+    rest = broken_by(verdict.checks) - (outside - clear)
+    return replace(verdict, elsewhere=all(map(may_lie_elsewhere, rest)))
 
 
 def with_clear_losses(slow: Sequence[Check], others: Sequence[Check]) -> tuple[Check, ...]:
     """Return the slow checks, with lost packets marked as clear if nothing else explains them."""
     is_in_place = all(check.answer is CheckAnswer.PASS or check.waits for check in others)
     return tuple(
-        replace(check, clear=tuple(one for one in check.broken if not may_lie_elsewhere(one)))
+        replace(check, clear=check.broken)
         if is_in_place and check.name == CheckName.PROOF and check.answer is CheckAnswer.FAIL
         else check
         for check in slow
     )
-
-
-def may_lie_elsewhere(subject: str) -> bool:
-    """Return whether a kind of packets may go unanswered because other nodes are down."""
-    return subject in OTHER_NODES
 
 
 def _waiting_for_cluster(contract: Contract, seen: Observation) -> set[str]:

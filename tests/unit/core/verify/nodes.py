@@ -22,6 +22,7 @@ from tests.unit.core.verify.samples import (
     rule,
 )
 from trialboot.core.facts import Unknown
+from trialboot.core.verify.clusterview import ClusterView
 from trialboot.core.verify.facts import (
     Address,
     Agent,
@@ -40,6 +41,7 @@ from trialboot.core.verify.facts import (
     Unit,
     UnitState,
 )
+from trialboot.core.verify.hostfacts import HostState
 from trialboot.core.verify.verdict import Check
 
 BOOT = 3
@@ -69,6 +71,8 @@ class Node:
     modules: tuple[str, ...] | Unknown = ()
     kernel_log: tuple[str, ...] = ()
     proof: tuple[Check, ...] = ()
+    cluster: ClusterView | Unknown | None = None
+    host: HostState = HostState()  # noqa: RUF009  it is frozen
 
     @property
     def network(self) -> Network:

@@ -19,10 +19,11 @@ from trialboot.core.verify.contract import (
     cni_seen,
     learn,
     renewed,
+    with_node,
 )
 from trialboot.core.verify.facts import Observation
 from trialboot.core.verify.judging import Patience, Sample, judge_samples
-from trialboot.core.verify.reach import cluster_check, excuse_waiting
+from trialboot.core.verify.reach import cluster_check, excuse_waiting, mark_elsewhere
 from trialboot.core.verify.running import (
     agent_check,
     process_check,
@@ -62,6 +63,9 @@ class Story:
     """A healthy node from which something was learned before `learned` renewed it."""
     api: ApiServer | None = None
     """What is known of the API server in this boot; None where nobody asks it."""
+    answered_before: bool = False
+    elsewhere: bool = False
+    """The verdict is worse, and says that the cause may lie outside this node."""
 
 
 def same(learned: Node, *shows: Node, **more: object) -> Story:
@@ -87,6 +91,7 @@ class Told:
     notes: tuple[str, ...] = ()
     missing: tuple[str, ...] = ()
     splats: tuple[str, ...] = ()
+    elsewhere: bool = False
 
 
 def expected(story: Story) -> Told:
@@ -97,6 +102,7 @@ def expected(story: Story) -> Told:
         notes=story.notes,
         missing=story.missing,
         splats=story.splats,
+        elsewhere=story.elsewhere,
     )
 
 
@@ -113,7 +119,7 @@ def promise(node: Node) -> Contract:
         modules=() if isinstance(node.modules, Unknown) else node.modules,
     )
     assert not isinstance(made, Unknown), made
-    return made
+    return with_node(made, _observation(node), None)
 
 
 def contract_of(story: Story) -> Contract | None:
@@ -128,7 +134,7 @@ def checks_of(
 ) -> tuple[Check, ...]:
     """Return all checks of one sample."""
     running = (
-        cluster_check(story.api),
+        cluster_check(story.api, answered_before=story.answered_before),
         unit_check(node.units, node.unit_refusals),
         process_check(node.processes),
         *node.proof,
@@ -142,7 +148,14 @@ def checks_of(
 
 
 def _observation(node: Node, young: frozenset[str] = frozenset()) -> Observation:
-    return Observation(network=node.network, cni=node.cni, modules=node.modules, young=young)
+    return Observation(
+        network=node.network,
+        cni=node.cni,
+        modules=node.modules,
+        young=young,
+        cluster=node.cluster,
+        host=node.host,
+    )
 
 
 def _samples(story: Story, contract: Contract | None) -> Iterator[Sample]:
@@ -170,6 +183,7 @@ def told(story: Story) -> Told:
             if contract:
                 last = _observation(story.shows[-1])
                 verdict = excuse_waiting(verdict, story.api, contract, last)
+                verdict = mark_elsewhere(verdict, story.api, contract, last)
             return _told(story, contract, verdict, int(sample.at))
     return Told(outcome=None, at=0)
 
@@ -187,4 +201,5 @@ def _told(story: Story, contract: Contract | None, verdict: Verdict, at: int) ->
         notes=tuple(note for check in verdict.checks for note in check.notes),
         missing=missing_modules(contract, last.modules) if contract else (),
         splats=tuple(line for line in last.kernel_log if SPLAT.search(line)),
+        elsewhere=verdict.elsewhere,
     )

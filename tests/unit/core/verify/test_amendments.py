@@ -230,6 +230,7 @@ PROMISED: list[tuple[Cni, CniPromise | Unknown]] = [
             agent("kube-proxy"),
         ),
         CniPromise(
+            refusals=(),
             plugins=("calico", "portmap"),
             digest="d1",
             agents=("calico-node", "kube-proxy"),
@@ -239,9 +240,14 @@ PROMISED: list[tuple[Cni, CniPromise | Unknown]] = [
     ),
     (
         Cni(configuration=None, agents=(agent("kube-proxy"), agent("kube-proxy"))),
-        CniPromise(agents=("kube-proxy",)),
+        CniPromise(refusals=(), agents=("kube-proxy",)),
     ),
-    (Cni(configuration=Unknown("EPERM"), agents=()), CniPromise()),
+    (
+        Cni(configuration=Unknown("EPERM"), agents=()),
+        CniPromise(
+            refusals=(),
+        ),
+    ),
     (Cni(configuration=None, agents=Unknown("EPERM")), Unknown("CNI agents: EPERM")),
     (
         cni("calico", agent("calico-node", age=299.9), agent("kube-proxy")),
@@ -249,7 +255,7 @@ PROMISED: list[tuple[Cni, CniPromise | Unknown]] = [
     ),
     (
         cni("calico", agent("kube-proxy", age=1.0), agent("b", age=2.0), agent("b", age=3.0)),
-        Unknown("b, kube-proxy has run for less than 5 minutes"),
+        Unknown("b, kube-proxy have run for less than 5 minutes"),
     ),
 ]
 
@@ -265,7 +271,7 @@ def test_which_cni_runs_shows_also_while_it_starts() -> None:
     young = cni("calico", agent("calico-node", "c:1", age=1.0))
     assert cni_seen(young).images == (("calico-node", "c:1"),)
     blind = replace(young, agents=Unknown("EPERM"))
-    assert cni_seen(blind) == CniPromise(plugins=("calico", "portmap"), digest="d1")
+    assert cni_seen(blind) == CniPromise(refusals=(), plugins=("calico", "portmap"), digest="d1")
 
 
 # --- what the operator may say ----------------------------------------------------------------

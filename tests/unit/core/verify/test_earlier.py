@@ -191,7 +191,7 @@ def follow_agent(
     learned = replace(learned, cni=replace(learned.cni, agents=("cilium-agent",)))
     seen = observation(cni=cni)
     checks, failures = compare(learned, seen, NO_AMENDMENTS, tuple(known), on_trial=True)
-    return checks[-1], failures
+    return next(check for check in checks if check.name == "agents"), failures
 
 
 def test_a_crash_loop_is_not_over_because_its_logs_or_its_pod_are_gone() -> None:

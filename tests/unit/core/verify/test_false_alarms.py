@@ -60,9 +60,9 @@ NEW_POD = "lxc0ff"
 RA = 9
 FIRST = ("10 eBPF roles, 6 links, 4 routes and 4 rules to learn from",)
 ETH0_GONE = (
+    "link eth0 (device) is gone or has no carrier",
     "eBPF cil_to_netdev is missing at dev:eth0 egress (skb)",
     "eBPF cil_from_netdev is missing at dev:eth0 ingress (skb)",
-    "link eth0 (device) is gone or has no carrier",
     "route 10.0.0.0/24 dev eth0 table 254 is gone",
     "route default via 10.0.0.1 dev eth0 table 254 is gone",
 )
@@ -1073,12 +1073,14 @@ WORSE_STILL: dict[str, Story] = {
             "links", lambda x: replace(nic("ens3", 7)) if x.name == "ens3" else x
         ),
         *ETH0_GONE,
+        at=130,
         notes=NEW_ENS3,
     ),
     "a bond has the MAC of the device that is gone": worse(
         CILIUM,
         CILIUM.less("links", "eth0").plus(links=(link("bond0", "bond", mac=nic().mac),)),
         "link eth0 (device) is gone or has no carrier",
+        at=130,
         notes=("new link bond0 (bond)",),
     ),
     "the renamed device forwards nothing": worse(
@@ -1101,11 +1103,13 @@ WORSE_STILL: dict[str, Story] = {
         CILIUM,
         CILIUM.changed("links", "eth0", carrier=False),
         "link eth0 (device) is gone or has no carrier",
+        at=130,
     ),
     "the device is of another kind": worse(
         CILIUM,
         CILIUM.changed("links", "eth0", kind="dummy"),
         "link eth0 (device) is gone or has no carrier",
+        at=130,
     ),
     "the device of AWS is there, and its program is not": worse(
         CHAINED_AWS.plus(attachments=(on("eth1", "ingress", "cil_from_netdev"),)),
@@ -1121,7 +1125,7 @@ WORSE_STILL: dict[str, Story] = {
         BRIDGED, BRIDGED.less("links", "br0"), "link br0 (bridge) is gone or has no carrier"
     ),
     "the first device of AWS is gone": worse(
-        AWS, AWS.less("links", "eth0"), "link eth0 (device) is gone or has no carrier"
+        AWS, AWS.less("links", "eth0"), "link eth0 (device) is gone or has no carrier", at=130
     ),
     "a tunnel of AWS's node is gone": worse(
         AWS.plus(links=(link("wg0", "wireguard"),)),

@@ -473,7 +473,8 @@ WORSE: dict[str, Story] = {
         renamed(CALICO, "eth0", "ens3").mapped(
             "links", lambda x: replace(nic("ens3", 7) if x.bus else x, bus="")
         ),
-        *ETH0_GONE[2:],
+        *(reason for reason in ETH0_GONE if not reason.startswith("eBPF")),
+        at=130,
         notes=NEW_ENS3[2:],
     ),
     "AWS's node has no loopback": worse(

@@ -20,19 +20,26 @@ from tests.unit.core.verify import (
     test_answers,
     test_earlier,
     test_false_alarms,
+    test_hostchecks,
+    test_hostpromises,
     test_incidents,
     test_moves,
     test_reach,
     test_routes,
     test_running,
     test_verdict,
+    test_work,
 )
 from tests.unit.core.verify.mutants import Mutant, mutants_of
 from tests.unit.core.verify.samples import NETDEV, NETWORK, contract, without
 from trialboot.core.verify import (
     checks,
+    clusterchecks,
+    clusterpromises,
     comparison,
     datapath,
+    hostchecks,
+    hostpromises,
     network_summary,
     promises,
     reach,
@@ -50,7 +57,7 @@ pytestmark = pytest.mark.deep
 
 LAW = (
     checks, comparison, contracts, datapath, network_summary, promises, reach, route_summary,
-    routing, running, sysctls, verdict,
+    routing, running, sysctls, verdict, clusterchecks, clusterpromises, hostchecks, hostpromises,
 )  # fmt: skip
 STRIDE = int(os.environ.get("TRIALBOOT_MUTATIONS", "40"))
 LEAST = 1300
@@ -82,7 +89,8 @@ def _unknown_cni() -> None:
 
 TABLES = (
     test_false_alarms, test_incidents, test_moves, test_reach, test_routes, test_running,
-    test_verdict, test_answers, test_earlier, test_amendments,
+    test_verdict, test_answers, test_earlier, test_amendments, test_work, test_hostchecks,
+    test_hostpromises,
 )  # fmt: skip
 
 

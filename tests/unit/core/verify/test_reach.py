@@ -31,9 +31,15 @@ from tests.unit.core.verify.test_false_alarms import (
 from tests.unit.core.verify.test_incidents import NO_CILIUM, REMOTE_FLANNEL
 from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.verify.facts import Gateway, Unit, UnitState
+from trialboot.core.verify.hostpromises import HostMount
 from trialboot.core.verify.pings import Group, Ping, remembered_pings
 from trialboot.core.verify.proof import Proof, answers_of
-from trialboot.core.verify.reach import cluster_check, excuse_waiting
+from trialboot.core.verify.reach import (
+    cluster_check,
+    excuse_waiting,
+    mark_elsewhere,
+    with_clear_losses,
+)
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome
 
@@ -52,6 +58,7 @@ def test_a_damaged_record_of_its_answer_is_neither_good_nor_bad() -> None:
 
 
 WAITS = f"{NO_ANSWER}; what is missing may wait for it"
+CUT_OFF = f"{NO_ANSWER}, it did just before the reboot"
 DOWN = Unit(name="kubelet.service", state=UnitState.FAILED, restarts=0)
 NO_GATEWAY = "gateway 10.0.0.1 does not answer on eth0, it did before"
 
@@ -115,6 +122,38 @@ STORIES: dict[str, Story] = {
     ),
     # --- the API server
     "only the API server is silent": unsure(CILIUM, CILIUM, NO_ANSWER, api=SILENT),
+    "cut off from an API server that answered just before the reboot": worse(
+        CILIUM, CILIUM, CUT_OFF, api=SILENT, answered_before=True, elsewhere=True
+    ),
+    "the API server answers as it did before the reboot": same(
+        CILIUM, CILIUM, api=ANSWERED, answered_before=True
+    ),
+    "cut off, which explains what the CNI has not made": worse(
+        CILIUM,
+        CILIUM_NEVER_STARTED,
+        CUT_OFF,
+        *NO_CILIUM,
+        api=SILENT,
+        answered_before=True,
+        elsewhere=True,
+    ),
+    "cut off, and the gateway is silent too": worse(
+        CILIUM, silent(CILIUM), CUT_OFF, NO_GATEWAY, api=SILENT, answered_before=True
+    ),
+    "a dead card is the first reason, and does not wait for the deadline": worse(
+        CILIUM,
+        CILIUM_NEVER_STARTED.changed("links", "eth0", carrier=False),
+        "link eth0 (device) is gone or has no carrier",
+        *(reason for reason in NO_CILIUM if reason.startswith("link")),
+        CUT_OFF,
+        *(reason for reason in NO_CILIUM if not reason.startswith("link")),
+        at=130,
+        api=SILENT,
+        answered_before=True,
+    ),
+    "a card that takes a minute and a half is no fault": same(
+        CILIUM, *[CILIUM.changed("links", "eth0", carrier=False)] * 5, CILIUM, at=570
+    ),
     "the API server answers": same(CILIUM, CILIUM, api=ANSWERED),
     "flannel waits for its subnet": unsure(
         FLANNEL, WAITING, WAITS, *NOT_MADE, notes=NO_PODS, api=SILENT
@@ -123,7 +162,7 @@ STORIES: dict[str, Story] = {
         FLANNEL, WAITING, *NOT_MADE, notes=NO_PODS, api=ANSWERED
     ),
     "flannel waits for an API server on this node": worse(
-        FLANNEL, WAITING, *NOT_MADE, notes=NO_PODS, api=OWN
+        FLANNEL, WAITING, *NOT_MADE, notes=NO_PODS, api=OWN, elsewhere=True
     ),
     "Cilium waits for the API server": unsure(
         CILIUM, CILIUM_NEVER_STARTED, WAITS, *NO_CILIUM, api=SILENT
@@ -235,3 +274,41 @@ def test_other_nodes_may_be_down_like_the_api_server(group: Group, outcome: Outc
     worse = Verdict(outcome=Outcome.WORSE, reasons=("silence",), checks=(check,))
     nothing = contract(replace(NETWORK, links=(), routes=(), rules=(), attachments=()))
     assert excuse_waiting(worse, SILENT, nothing, observation()).outcome is outcome
+
+
+OWN_PODS = "reach: own pods over IPv4"
+DNS = "reach: cluster DNS over IPv4"
+LOST = Check(name="proof", answer=CheckAnswer.FAIL, broken=(OWN_PODS,))
+PASSES = Check(name="links", answer=CheckAnswer.PASS)
+FAILS = Check(name="links", answer=CheckAnswer.FAIL)
+
+
+@pytest.mark.parametrize(
+    ("slow", "others", "clear"),
+    [
+        (LOST, (PASSES, replace(FAILS, waits=True)), (OWN_PODS,)),
+        (LOST, (PASSES, FAILS), ()),
+        (replace(LOST, answer=CheckAnswer.NO_VERDICT), (PASSES,), ()),
+        (replace(LOST, name="operator"), (PASSES,), ()),
+    ],
+)
+def test_lost_packets_are_a_clear_cause_only_while_all_else_is_in_place(
+    slow: Check, others: tuple[Check, ...], clear: tuple[str, ...]
+) -> None:
+    assert with_clear_losses((slow,), others) == (replace(slow, clear=clear),)
+
+
+@pytest.mark.parametrize(
+    ("subject", "elsewhere"),
+    [(DNS, True), (OWN_PODS, False), ("mount: /nfs", True), ("mount: /data", False)],
+)
+def test_only_what_depends_on_others_may_lie_elsewhere(subject: str, elsewhere: bool) -> None:
+    mounts = (
+        HostMount(place="/data", file_system="xfs"),
+        HostMount(place="/nfs", file_system="nfs4", is_remote=True),
+    )
+    verdict = Verdict(
+        outcome=Outcome.WORSE, reasons=(), checks=(replace(LOST, broken=(subject,)),)
+    )
+    marked = mark_elsewhere(verdict, None, replace(contract(), mounts=mounts), observation())
+    assert marked == replace(verdict, elsewhere=elsewhere)

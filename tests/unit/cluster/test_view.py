@@ -1,0 +1,178 @@
+"""The API server's view of this node is read with few requests, and parsed without trust."""
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from tests.fakes.apiserver import ApiServer
+from trialboot.cluster.api import Api, Body
+from trialboot.cluster.view import parse_node, parse_pods, parse_service, read_view, with_backends
+from trialboot.core.errors import ClusterAwayError
+from trialboot.core.verify.clusterview import Backend, ClusterView, NodePod, PodContainer, Service
+
+BOOT = "this-boot"
+
+
+def poll(api: Api, before: ClusterView | None = None) -> ClusterView:
+    return read_view(api, "node-a", BOOT, before)
+
+
+@pytest.mark.usefixtures("compared")
+def test_only_the_first_poll_of_a_boot_reads_the_services(server: ApiServer, api: Api) -> None:
+    server.cluster.report_boot("node-a", BOOT)
+    server.cluster.pods.add("csi", "node-a", owner="DaemonSet")
+    server.cluster.set_dns("10.96.0.10", "10.244.2.5")
+    first = poll(api)
+    assert [pod.workload for pod in first.pods] == ["daemonset default/csi-owner"]
+    assert (first.api_service.address, first.api_service.port) == ("10.96.0.1", 443)
+    assert (first.dns_service.address, first.dns_service.port) == ("10.96.0.10", 53)
+    assert first.dns_service.backends == (Backend(address="10.244.2.5"),)
+    server.log.clear()
+    assert poll(api, first) == first
+    assert [request.method for request in server.log] == ["GET"] * 3
+
+
+@pytest.mark.usefixtures("compared")
+def test_a_dns_service_that_was_created_again_is_read_again(server: ApiServer, api: Api) -> None:
+    server.cluster.report_boot("node-a", BOOT)
+    assert poll(api).dns_service is None
+    server.cluster.set_dns("10.96.0.10", "10.244.2.5")
+    first = poll(api)
+    server.cluster.set_dns("10.96.0.53")
+    again = poll(api, first).dns_service
+    assert (again.address, again.backends) == ("10.96.0.53", ())
+
+
+@pytest.mark.usefixtures("compared")
+def test_the_report_of_another_boot_is_not_used(server: ApiServer, api: Api) -> None:
+    server.cluster.report_boot("node-a", "the-boot-before")
+    server.cluster.pods.add("csi", "node-a", owner="DaemonSet")
+    assert poll(api) == ClusterView(is_of_this_boot=False)
+
+
+def test_a_failed_request_for_dns_is_not_taken_for_no_dns(server: ApiServer, api: Api) -> None:
+    server.cluster.report_boot("node-a", BOOT)
+    server.fail_next(500, path="kube-dns")
+    with pytest.raises(ClusterAwayError):
+        poll(api)
+
+
+def node(ready: Body, **allocatable: str) -> Body:
+    conditions = [{"type": "DiskPressure", "status": "True"}, {"type": "Ready", **ready}]
+    status = {"conditions": conditions, "nodeInfo": {"bootID": BOOT}, "allocatable": allocatable}
+    return {"status": status}
+
+
+@pytest.mark.parametrize(
+    ("ready", "why"),
+    [
+        ({"status": "True", "message": "posting"}, ""),
+        ({"status": "False", "message": "runtime\nis down"}, "runtime is down"),
+        ({"status": "Unknown", "reason": "NodeStatusUnknown"}, "NodeStatusUnknown"),
+        ({}, "no reason is given"),
+    ],
+)
+def test_only_the_status_true_is_ready(ready: Body, why: str) -> None:
+    assert parse_node(node(ready), BOOT).unready == why
+
+
+def test_only_extended_resources_are_read() -> None:
+    amounts = {
+        "cpu": "8",
+        "hugepages-2Mi": "1Gi",
+        "kubernetes.io/batch-cpu": "4000",
+        "nvidia.com/gpu": "8",
+        "devices.kubevirt.io/kvm": "1k",
+        "example.com/odd": "1.5",
+    }
+    found = parse_node(node({}, **amounts), BOOT).resources
+    assert found == (("devices.kubevirt.io/kvm", 1000), ("nvidia.com/gpu", 8))
+
+
+def pod(metadata: Body | None = None, spec: Body | None = None, **status: object) -> Body:
+    return {
+        "metadata": {"namespace": "ns", "name": "etcd-node-a", "uid": "u", **(metadata or {})},
+        "spec": {"containers": [{"image": "etcd:3"}], "restartPolicy": "Always", **(spec or {})},
+        "status": {"phase": "Running", **status},
+    }
+
+
+def parsed(one: Body) -> NodePod | None:
+    return next(iter(parse_pods({"items": [one]}, "node-a")), None)
+
+
+DAEMON = {"ownerReferences": [{"kind": "DaemonSet", "name": "csi"}]}
+
+
+def test_a_static_pod_has_the_kubelets_uid_and_a_name_without_the_node() -> None:
+    found = parsed(pod({"annotations": {"kubernetes.io/config.mirror": "hash"}}))
+    assert (found.uid, found.workload) == ("hash", "static ns/etcd")
+
+
+def test_the_revision_follows_image_and_template_but_not_the_pod() -> None:
+    first = parsed(pod(DAEMON)).revision
+    assert parsed(pod({**DAEMON, "uid": "v", "name": "other"})).revision == first
+    assert parsed(pod(DAEMON, {"containers": [{"image": "etcd:4"}]})).revision != first
+    assert parsed(pod({**DAEMON, "labels": {"controller-revision-hash": "b"}})).revision != first
+
+
+@pytest.mark.parametrize(
+    ("one", "counts"),
+    [
+        (pod(), True),
+        (pod({"deletionTimestamp": "now"}), False),
+        (pod(spec={"restartPolicy": "Never"}), False),
+        (pod(phase="Failed"), False),
+        (pod(DAEMON, phase="Failed"), True),
+    ],
+)
+def test_only_pods_that_are_meant_to_run_count(one: Body, counts: bool) -> None:
+    assert (parsed(one) is not None) is counts
+
+
+def test_a_container_in_back_off_has_the_message_of_its_last_run() -> None:
+    done = {"name": "init", "state": {"terminated": {"exitCode": 0, "reason": "Completed"}}}
+    crashed = {
+        "name": "main",
+        "containerID": "containerd://abc",
+        "state": {"waiting": {"reason": "CrashLoopBackOff", "message": "back-off 20s"}},
+        "lastState": {"terminated": {"reason": "StartError", "message": "no seccomp"}},
+    }
+    found = parsed(pod(initContainerStatuses=[done], containerStatuses=[crashed]))
+    assert found.containers == (
+        PodContainer(name="init", is_lasting=False, last_end="Completed"),
+        PodContainer(
+            name="main",
+            identity="abc",
+            trouble="CrashLoopBackOff",
+            last_end="StartError",
+            message="no seccomp",
+        ),
+    )
+
+
+@pytest.mark.parametrize(
+    ("name", "address", "port"),
+    [("dns", "None", 53), ("dns", "10.96.0.10", 9153), ("../secrets", "10.96.0.10", 53)],
+)
+def test_a_service_that_cannot_answer_dns_is_skipped(name: str, address: str, port: int) -> None:
+    spec = {"clusterIP": address, "ports": [{"port": port}]}
+    assert parse_service({"metadata": {"name": name}, "spec": spec}, 53) is None
+
+
+KEYS = st.sampled_from(
+    "items metadata spec status conditions allocatable containerStatuses state waiting terminated "  # noqa: SIM905  one word a key
+    "reason phase ports port clusterIP subsets addresses ip ownerReferences kind a/b".split()
+)
+JSON = st.recursive(
+    st.none() | st.booleans() | st.integers() | st.text(max_size=5),
+    lambda inner: st.lists(inner, max_size=2) | st.dictionaries(KEYS, inner, max_size=4),
+)
+
+
+@given(st.dictionaries(KEYS, JSON))
+def test_any_answer_can_be_parsed(body: Body) -> None:
+    assert parse_node(body, BOOT).unready
+    assert len(parse_pods({"items": [body]}, "node-a")) <= 1
+    assert parse_service(body) is None or parse_service(body).address
+    assert with_backends(Service(address="10.96.0.1", port=443), body).port == 443

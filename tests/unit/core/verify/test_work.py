@@ -1,0 +1,317 @@
+"""A node must be able to do its work: be Ready, run its pods, and offer its resources."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.verify.clusterviews import DNS, down, pod, refused, running, unready, view
+from tests.unit.core.verify.nodes import CILIUM, Node
+from tests.unit.core.verify.stories import Story, expected, promise, same, told, unsure, worse
+from trialboot.core.facts import Unknown
+from trialboot.core.verify.clusterchecks import as_waiting, cluster_checks, is_poll_due
+from trialboot.core.verify.clusterview import ClusterView, NodePod, PodContainer
+from trialboot.core.verify.contract import Amendments, lines_of, with_node
+from trialboot.core.verify.facts import Observation
+from trialboot.core.verify.verdict import Check, CheckAnswer
+
+CSI, ETCD, APP = pod("csi"), pod("etcd", "static", in_host_network=True), pod("app", "")
+HEALTHY = view(CSI, ETCD, APP, gpus=8)
+STALE = ClusterView(is_of_this_boot=False)
+AWAY = Unknown("no answer")
+NO_REPORT = "the kubelet has not reported in this boot"
+CSI_UNREADY = "daemonset ns/csi is not ready, it was before"
+SECCOMP = ": container main: CrashLoopBackOff: error loading seccomp filter"
+NONE_STARTS = "no container of the pod network starts, 1 of its pods ran before: ns/app-x7k2p"
+NO_DNS = replace(DNS, backends=())
+
+
+def node(seen: ClusterView | Unknown | None = HEALTHY, **changes: object) -> Node:
+    return replace(CILIUM, cluster=replace(seen, **changes) if changes else seen)
+
+
+def with_pods(*pods: NodePod) -> Node:
+    return node(pods=pods)
+
+
+def elsewhere(shows: Node, *reasons: str, **more: object) -> Story:
+    return worse(node(), shows, *reasons, elsewhere=True, **more)
+
+
+STORIES: dict[str, Story] = {
+    "all is as before": same(node(), node()),
+    # --- Ready
+    "the Node is not Ready": worse(
+        node(), node(unready="PLEG"), "the Node is not Ready, it was before: PLEG"
+    ),
+    "the Node is not Ready at rest": worse(
+        node(), node(unready="PLEG"), "the Node is not Ready, it was before: PLEG", on_trial=False
+    ),
+    "Ready is left over from the boot before": worse(
+        node(), node(STALE), f"the Node is not Ready, it was before: {NO_REPORT}"
+    ),
+    "the Node gets Ready late": same(node(), *[node(unready="PLEG")] * 3, node(), at=100),
+    "the contract of an older release implies Ready in a trial": worse(
+        CILIUM, node(unready="PLEG"), "the Node is not Ready, it was before: PLEG"
+    ),
+    "the contract of an older release implies nothing at rest": same(
+        CILIUM, node(unready="PLEG"), on_trial=False
+    ),
+    "the contract of an older release needs no report": same(CILIUM, node(STALE)),
+    "a Node that was not Ready promises nothing": same(
+        node(unready="PLEG"), node(unready="PLEG"), on_trial=False
+    ),
+    "the operator ignores Ready": same(
+        node(), node(unready="PLEG"), amendments=Amendments(ignore=("node: Ready",))
+    ),
+    "the API server is away in a trial": unsure(
+        node(), node(AWAY), "node: no answer", "workloads: no answer", "resources: no answer"
+    ),
+    "the API server is away at rest": same(node(), node(AWAY), on_trial=False),
+    "the operator has turned the API server off": same(node(), node(None)),
+    # --- DaemonSets and static pods
+    "a pod runs and is not ready": elsewhere(with_pods(unready(CSI), ETCD, APP), CSI_UNREADY),
+    "a static pod crashes": elsewhere(
+        with_pods(CSI, down(ETCD, "CrashLoopBackOff", last_end="Error")),
+        "static ns/etcd is not ready, it was before: container main: CrashLoopBackOff",
+    ),
+    "a pod's readiness is left over from the boot before": elsewhere(
+        with_pods(replace(CSI, containers=(PodContainer(name="main"),)), ETCD, APP), CSI_UNREADY
+    ),
+    "a pod is ready without any container": elsewhere(
+        with_pods(replace(CSI, containers=()), ETCD, APP), CSI_UNREADY
+    ),
+    "a pod is ready between two crashes": elsewhere(
+        with_pods(running(CSI, 119, restarts=3), ETCD),
+        "daemonset ns/csi does not stay up, it did before",
+    ),
+    "a pod has recovered from its crashes": same(node(), with_pods(running(CSI, 120, 3), ETCD)),
+    "a pod has crashed twice": same(node(), with_pods(running(CSI, 30, 2), ETCD)),
+    "an init container has ended, after many attempts": same(
+        node(),
+        with_pods(
+            replace(
+                CSI,
+                containers=(
+                    PodContainer(name="init", is_lasting=False, restarts=5),
+                    *CSI.containers,
+                ),
+            ),
+            ETCD,
+        ),
+    ),
+    "a pod has to run for half a minute": same(
+        node(), *[with_pods(running(CSI, 29), ETCD)] * 4, node(), at=100
+    ),
+    "at rest a young pod delays nothing": same(
+        node(), with_pods(running(CSI, 1), ETCD), on_trial=False
+    ),
+    "a pod that is created again has to settle": same(
+        node(), *[with_pods(ETCD)] * 2, node(), at=100
+    ),
+    "a DaemonSet was removed": same(
+        node(), with_pods(ETCD), notes=("daemonset ns/csi has no pod on this node any more",)
+    ),
+    "a pinned DaemonSet was removed": elsewhere(
+        with_pods(ETCD),
+        "daemonset ns/csi has no pod on this node, it had before",
+        amendments=Amendments(pin=("workload: daemonset ns/csi",)),
+    ),
+    "a bad rollout": same(
+        node(),
+        with_pods(replace(unready(CSI), revision="r2"), ETCD),
+        notes=("daemonset ns/csi is not ready, but its image or template has changed",),
+    ),
+    "the registry is down": same(
+        node(),
+        with_pods(down(CSI, "ImagePullBackOff"), ETCD, down(APP, "ErrImagePull")),
+        notes=("daemonset ns/csi waits for its image or its configuration (ImagePullBackOff)",),
+    ),
+    "a Secret was deleted": same(
+        node(),
+        with_pods(down(CSI, "CreateContainerConfigError", 'secret "a" not found'), ETCD),
+        notes=(
+            "daemonset ns/csi waits for its image or its configuration "
+            "(CreateContainerConfigError)",
+        ),
+    ),
+    "the only DNS pod was drained from this node": same(
+        node(),
+        node(pods=(down(CSI, "CrashLoopBackOff", last_end="Error"), ETCD), dns_service=NO_DNS),
+        notes=("daemonset ns/csi may wait for the cluster's DNS, which has no ready pod",),
+    ),
+    "there is no DNS, which a pod in the host's network does not need": elsewhere(
+        node(pods=(CSI, unready(ETCD)), dns_service=NO_DNS),
+        "static ns/etcd is not ready, it was before",
+    ),
+    "there is no DNS, and its pod may be on this node": elsewhere(
+        node(pods=(unready(CSI), ETCD, APP), dns_service=NO_DNS), CSI_UNREADY
+    ),
+    "there is no DNS, and the pod was never started": worse(
+        node(),
+        node(pods=(down(CSI, "ContainerCreating"), ETCD), dns_service=NO_DNS),
+        "no container of the pod network starts, 1 of its pods ran before: ns/csi-x7k2p: "
+        "container main: ContainerCreating",
+        f"{CSI_UNREADY}: container main: ContainerCreating",
+    ),
+    "the cluster has no DNS Service": elsewhere(
+        node(pods=(unready(CSI), ETCD), dns_service=None), CSI_UNREADY
+    ),
+    "a pod that was not ready promises nothing": same(
+        with_pods(unready(CSI)), with_pods(unready(CSI))
+    ),
+    "a pod that had just started promises nothing": same(
+        with_pods(running(CSI, 29)), with_pods(unready(CSI))
+    ),
+    "a pod that was in a crash loop promises nothing": same(
+        with_pods(running(CSI, 60, 3)), with_pods(unready(CSI))
+    ),
+    "at rest a lost pod is a note": same(
+        node(),
+        with_pods(unready(CSI), ETCD),
+        notes=(f"{CSI_UNREADY} (no change is on trial)",),
+        on_trial=False,
+    ),
+    "at rest a pinned pod fails": elsewhere(
+        with_pods(unready(CSI), ETCD),
+        CSI_UNREADY,
+        amendments=Amendments(pin=("workload: *csi",)),
+        on_trial=False,
+    ),
+    "the operator ignores a DaemonSet": same(
+        node(), with_pods(unready(CSI), ETCD), amendments=Amendments(ignore=("workload: *csi",))
+    ),
+    # --- containers
+    "one application is broken": same(node(), with_pods(CSI, ETCD, refused(APP))),
+    "the runtime cannot start a DaemonSet's container": worse(
+        node(), with_pods(refused(CSI), ETCD, APP), f"{CSI_UNREADY}{SECCOMP}", at=130
+    ),
+    "the runtime starts no application": worse(
+        with_pods(ETCD, APP), with_pods(ETCD, refused(APP)), f"{NONE_STARTS}{SECCOMP}", at=130
+    ),
+    "no sandbox starts": worse(
+        with_pods(ETCD, APP),
+        with_pods(ETCD, down(APP, "ContainerCreating")),
+        f"{NONE_STARTS}: container main: ContainerCreating",
+    ),
+    "only a pod is left that never ran": same(
+        with_pods(ETCD, APP), with_pods(ETCD, refused(pod("new", "")))
+    ),
+    "a drained node has nothing to start": same(with_pods(ETCD, APP), with_pods(ETCD)),
+    # --- resources
+    "a GPU is lost": elsewhere(
+        node(view(CSI, ETCD, gpus=7)), "7 of nvidia.com/gpu are allocatable, 8 before"
+    ),
+    "the resource is gone": elsewhere(
+        node(resources=()), "0 of nvidia.com/gpu are allocatable, 8 before"
+    ),
+    "the driver takes minutes": same(node(), *[node(resources=())] * 5, node(), at=570),
+    "there are more GPUs": same(node(), node(view(CSI, ETCD, gpus=9))),
+    "at rest a lost GPU is a note": same(
+        node(),
+        node(resources=()),
+        notes=("0 of nvidia.com/gpu are allocatable, 8 before (no change is on trial)",),
+        on_trial=False,
+    ),
+    # --- the order of reasons
+    "a pod is named after what explains it": worse(
+        node(),
+        replace(with_pods(refused(CSI), ETCD, APP), gateways=()).less("links", "cilium_vxlan"),
+        "link cilium_vxlan (vxlan) is gone or has no carrier",
+        f"{CSI_UNREADY}{SECCOMP}",
+        at=130,
+    ),
+}
+
+
+@pytest.mark.parametrize("story", STORIES.values(), ids=STORIES)
+def test_the_node_is_compared_with_its_last_good_boot(story: Story) -> None:
+    assert told(story) == expected(story)
+
+
+def new_lines(learned: object) -> list[str]:
+    old = {line for _, line in lines_of(promise(CILIUM))}
+    return [line for _, line in lines_of(learned) if line not in old]
+
+
+def test_each_promise_has_a_line() -> None:
+    assert new_lines(promise(node())) == [
+        "node: Ready",
+        "workload: daemonset ns/csi",
+        "workload: static ns/etcd",
+        "containers: start",
+        "resource: nvidia.com/gpu: 8",
+    ]
+
+
+def test_a_node_without_gpus_or_pods_promises_only_to_be_ready() -> None:
+    assert new_lines(promise(node(view()))) == ["node: Ready"]
+
+
+@pytest.mark.parametrize(("seen", "is_kept"), [(AWAY, True), (STALE, True), (None, False)])
+def test_lines_outlast_an_api_server_that_is_away(seen: object, is_kept: bool) -> None:
+    old = promise(node())
+    sample = Observation(network=CILIUM.network, cni=CILIUM.cni, modules=(), cluster=seen)
+    assert with_node(promise(CILIUM), sample, old) == (old if is_kept else promise(CILIUM))
+    assert with_node(promise(CILIUM), sample, None) == promise(CILIUM)
+
+
+def test_checks_without_promises_are_idle() -> None:
+    for seen in (HEALTHY, AWAY):
+        checks = cluster_checks(promise(CILIUM), seen, on_trial=True)
+        assert [check.idle for check in checks] == [
+            "the contract promises nothing of the kind"
+        ] * 3
+
+
+def test_checks_that_compared_something_are_not_idle() -> None:
+    for learned in (node(), node(pods=(APP,)), node(pods=(ETCD,))):
+        checks = cluster_checks(promise(learned), HEALTHY, on_trial=True)
+        assert [check.idle for check in checks] == [""] * 3
+
+
+def test_what_was_not_read_at_rest_is_not_called_passed() -> None:
+    away = cluster_checks(promise(node()), AWAY, on_trial=False)
+    assert away[0].untried == ("not tried: node: no answer",)
+    off = cluster_checks(promise(node()), None, on_trial=True)
+    assert off[0].idle == "«node.enabled» is off"
+    stale = cluster_checks(promise(node()), STALE, on_trial=True)
+    assert stale[1].reasons == (f"workloads: {NO_REPORT}",)
+
+
+def test_a_young_pod_is_named_while_it_is_awaited() -> None:
+    checks = cluster_checks(promise(node()), view(running(CSI, 1), ETCD), on_trial=True)
+    assert checks[1].reasons == ("daemonset ns/csi has just started",)
+
+
+def test_packets_do_not_wait_for_pods_and_resources() -> None:
+    broken = replace(view(unready(CSI), ETCD), unready="PLEG")
+    waiting = as_waiting(cluster_checks(promise(node()), broken, on_trial=True))
+    assert [check.waits for check in waiting] == [False, True, True]
+    healthy = as_waiting(cluster_checks(promise(node()), HEALTHY, on_trial=True))
+    assert not any(check.waits for check in healthy)
+
+
+def failing(name: str) -> tuple[Check, ...]:
+    return (Check(name="node", answer=CheckAnswer.PASS), Check(name=name, answer=CheckAnswer.FAIL))
+
+
+@pytest.mark.parametrize(
+    ("seen", "last", "age", "on_trial", "is_due"),
+    [
+        (None, (), 0, False, True),
+        (HEALTHY, (), 0, True, True),
+        (HEALTHY, (), 600, False, False),
+        (HEALTHY, failing("links"), 600, False, False),
+        (HEALTHY, failing("workloads"), 29, False, False),
+        (HEALTHY, failing("workloads"), 30, False, True),
+        (HEALTHY, failing("proof"), 30, False, True),
+        (AWAY, (), 30, False, True),
+        (replace(STALE, unready="PLEG"), (), 0, True, True),
+        (STALE, failing("node"), 0, True, True),
+        (STALE, (), 0, True, False),
+    ],
+)
+def test_a_healthy_node_at_rest_polls_once(
+    seen: object, last: tuple[Check, ...], age: float, on_trial: bool, is_due: bool
+) -> None:
+    assert is_poll_due(seen, last, age, on_trial=on_trial) is is_due

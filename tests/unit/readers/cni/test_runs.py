@@ -1,0 +1,45 @@
+"""Only a process of this host shows that a container runs in this boot."""
+
+from dataclasses import replace
+from pathlib import Path
+
+from tests.unit.core.verify.clusterviews import pod, view
+from tests.unit.readers.cni.nodes import BEGAN, CILIUM, Node, identity, slice_of
+from trialboot.core.facts import Unknown
+from trialboot.core.verify.clusterview import PodContainer
+from trialboot.readers.cni.runs import with_runs
+
+REPORTED = PodContainer(name="main", identity=identity("a"))
+VIEW = view(replace(pod("csi"), uid=CILIUM, containers=(REPORTED,)))
+
+
+def container(node: Node) -> PodContainer:
+    return with_runs(node.host, VIEW).pods[0].containers[0]
+
+
+def test_a_container_is_as_old_as_its_oldest_process(tmp_path: Path) -> None:
+    node = Node(tmp_path)
+    node.process(20, "probe", slice_of(CILIUM, identity("a")), age=1)
+    node.process(30, "driver", slice_of(CILIUM, identity("a")), age=200)
+    node.process(40, "probe", slice_of(CILIUM, identity("a")), age=2)
+    assert round(container(node).age) == 200
+
+
+def test_a_container_of_the_boot_before_does_not_run(tmp_path: Path) -> None:
+    node = Node(tmp_path)
+    node.process(20, "driver", slice_of(CILIUM, identity("b")))
+    assert container(node) == REPORTED
+
+
+def test_only_restarts_of_this_boot_count(tmp_path: Path) -> None:
+    node = Node(tmp_path)
+    node.log(f"ns_csi_{CILIUM}", "main", 6, at=BEGAN - 60)
+    for attempt in (7, 8, 9):
+        node.log(f"ns_csi_{CILIUM}", "main", attempt)
+    assert container(node).restarts == 2
+
+
+def test_without_a_list_of_processes_nothing_is_known(tmp_path: Path) -> None:
+    node = Node(tmp_path)
+    (tmp_path / "proc/uptime").unlink()
+    assert isinstance(with_runs(node.host, VIEW), Unknown)
