@@ -1,6 +1,6 @@
 """What a released version has written for boot loaders and for people is still understood.
 
-0.2.0 wrote `recovered` in its life on a machine, with GRUB on a plain disk. `raid` and
+A release wrote `recovered` in its life on a machine, with GRUB on a plain disk. `raid` and
 `systemd-boot` were written by its code for boot loaders on folders that look like such hosts: all
 on RAID with a one-shot in a block of our own, and systemd-boot.
 """
@@ -16,7 +16,7 @@ from tests.unit.boot_hosts import controlled_systemd_boot
 from tests.unit.loaders.host_folder import SIMPLE
 from tests.unit.loaders.test_own_block import PLAIN, raid_node
 from tests.unit.loaders.test_systemd_boot import OURS, variable
-from tests.unit.released.test_records import LIFE
+from tests.unit.released.lives import each
 from trialboot.cli import commands as cli
 from trialboot.core.loaders.menu import OWN_BLOCK, Carrier
 from trialboot.loaders.boot_files import GRUB_ENVIRONMENT
@@ -26,17 +26,20 @@ from trialboot.loaders.systemd_boot import SystemdBoot
 from trialboot.writers.vault import manifest, parts
 
 
-def _lay(name: str, root: Path) -> str:
+def _lay(part: Path, root: Path) -> str:
     """Lay the files of a host over a folder; give the fingerprint of its kept boot set."""
-    shutil.copytree(LIFE / name, root, dirs_exist_ok=True)
+    shutil.copytree(part, root, dirs_exist_ok=True)
     (manifest,) = (path for path in root.glob("boot/**/manifest.json"))
     return manifest.parent.name
 
 
-def test_a_one_shot_in_a_block_of_its_own_is_found_and_taken_back(tmp_path: Path) -> None:
+@each("part", "raid")
+def test_a_one_shot_in_a_block_of_its_own_is_found_and_taken_back(
+    tmp_path: Path, part: Path
+) -> None:
     node = raid_node(tmp_path)
     own_menu = (tmp_path / "boot/grub/grub.cfg").read_bytes()
-    fingerprint = _lay("raid", tmp_path)
+    fingerprint = _lay(part, tmp_path)
     grub = Grub(node.host)
     menu = grub.state()
     assert (menu.known_good, menu.carrier) == (fingerprint, Carrier(OWN_BLOCK, PLAIN))
@@ -48,9 +51,10 @@ def test_a_one_shot_in_a_block_of_its_own_is_found_and_taken_back(tmp_path: Path
     assert not (tmp_path / "boot/grub/grubenv").exists(), "there was none"
 
 
-def test_systemd_boot_gets_the_hosts_own_default_back(tmp_path: Path) -> None:
+@each("part", "systemd-boot")
+def test_systemd_boot_gets_the_hosts_own_default_back(tmp_path: Path, part: Path) -> None:
     host = controlled_systemd_boot(tmp_path, LoaderEntryLastBooted="x.conf")
-    fingerprint = _lay("systemd-boot", tmp_path)
+    fingerprint = _lay(part, tmp_path)
     assert variable(host, "LoaderEntryDefault") == OURS
     loader = SystemdBoot(host.host)
     assert loader.state().known_good == fingerprint
@@ -59,16 +63,15 @@ def test_systemd_boot_gets_the_hosts_own_default_back(tmp_path: Path) -> None:
     assert not (tmp_path / "boot/efi/loader/entries/trialboot-known-good.conf").exists()
 
 
-def test_grub_gets_the_hosts_own_environment_block_back(tmp_path: Path) -> None:
-    shutil.copytree(LIFE / "recovered/boot", tmp_path / "boot")
+@each("part", "recovered")
+def test_grub_gets_the_hosts_own_environment_block_back(tmp_path: Path, part: Path) -> None:
+    shutil.copytree(part / "boot", tmp_path / "boot")
     own = json.loads((tmp_path / BEFORE.lstrip("/")).read_text())["block"]
     give_back(folder_host(tmp_path), GRUB_ENVIRONMENT)
     assert (tmp_path / GRUB_ENVIRONMENT.lstrip("/")).read_text() == own
 
 
-@pytest.mark.parametrize(
-    "path", sorted(LIFE.glob("*/boot/**/manifest.json")), ids=lambda path: path.parent.name[:12]
-)
+@each("path", "*/boot/**/manifest.json")
 def test_a_kept_boot_set_is_known(path: Path) -> None:
     stored, found = json.loads(path.read_text()), manifest.read(path.parent)
     assert found.boot_set.fingerprint == path.parent.name
@@ -76,9 +79,10 @@ def test_a_kept_boot_set_is_known(path: Path) -> None:
     assert found.modules == stored["modules"]
 
 
+@each("part", "recovered")
 @pytest.mark.parametrize("command", ["status", "next", "why", "fleet", "history"])
 def test_the_state_of_an_older_daemon_is_shown_until_the_new_one_has_started(
-    capsys: pytest.CaptureFixture[str], command: str
+    capsys: pytest.CaptureFixture[str], part: Path, command: str
 ) -> None:
-    assert cli.main([command], folder_host(LIFE / "recovered")) == 0
+    assert cli.main([command], folder_host(part)) == 0
     assert "7.2.13+deb14" in capsys.readouterr().out

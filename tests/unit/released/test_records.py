@@ -1,10 +1,7 @@
 """What a released version has left on a node opens whole, and keeps its values.
 
-Its daemon wrote `records/VERSION` on a virtual machine, after it had blessed one candidate and
-condemned another (`python3 -m tests.vm.released VERSION FOLDER`). These are all files that are
-read again, but for the cache of hashes. 0.1.0 has the records of one moment; 0.2.0 has a folder
-for each part of its life, laid out as on the node. In `folders` are two records that its own code
-wrote elsewhere: a rehearsal in a small virtual machine, and what pods have reached.
+Its daemon wrote the records on a virtual machine (see `lives.py`). These are all files that are
+read again, but for the cache of hashes.
 """
 
 import json
@@ -14,6 +11,8 @@ from typing import Any, Final
 import pytest
 
 from tests.fakes.folder import folder_host
+from tests.unit.released.lives import FOLDER, each, name_of
+from tests.vm.released import RELEASES
 from trialboot.core.facts import ApiServer, Package
 from trialboot.core.fleet.board import Asked, Membership, Waiting
 from trialboot.core.fleet.look import Looked
@@ -34,7 +33,6 @@ from trialboot.core.verify.proof import Proof
 from trialboot.core.words import Phase
 from trialboot.writers import store
 
-FOLDER: Final = Path(__file__).parent / "records"
 RECORDS: Final = FOLDER / "0.1.0"
 KINDS: Final[dict[str, Any]] = {
     "api-server": ApiServer,
@@ -61,10 +59,9 @@ KINDS: Final[dict[str, Any]] = {
     "waiting": Waiting,
     "wish": DesiredState,
 }
-LIFE: Final = FOLDER / "0.2.0"
 FILES: Final = sorted(
     path
-    for path in (*RECORDS.iterdir(), *LIFE.glob("*/var/**/*"), *LIFE.glob("*/run/**/*"))
+    for path in (*RECORDS.iterdir(), *FOLDER.glob("*/*/var/**/*"), *FOLDER.glob("*/*/run/**/*"))
     if path.is_file() and path.name != "state.json"
 )
 """`test_other_files.py` reads the state file, and what boot loaders need."""
@@ -92,10 +89,14 @@ def assert_kept(stored: Any, read: Any) -> None:
         assert read == stored
 
 
-@pytest.mark.parametrize("path", FILES, ids=lambda path: str(path.relative_to(FOLDER)))
+@pytest.mark.parametrize("path", FILES, ids=name_of)
 def test_a_released_record_opens_whole(path: Path) -> None:
     record = store.load(folder_host(path.parent), f"/{path.name}", _kind_of(path))
     assert_kept(json.loads(path.read_text())["value"], plain(record))
+
+
+def test_each_release_has_its_folder() -> None:
+    assert {folder.name for folder in FOLDER.iterdir()} == RELEASES.keys()
 
 
 def test_each_kind_of_record_is_there() -> None:
@@ -112,15 +113,9 @@ def test_the_released_decision_says_what_it_said_then() -> None:
     assert [failed.release[:1] for failed in trial.condemned] == ["7"]
 
 
-@pytest.mark.parametrize(
-    ("part", "phase"),
-    [
-        ("armed", Phase.ARMED),
-        ("blessed", Phase.STEADY),
-        ("unknown", Phase.STEADY),
-        ("recovered", Phase.RECOVERED),
-    ],
-)
-def test_the_decision_says_in_which_phase_the_node_was(part: str, phase: Phase) -> None:
-    trial = store.read_trial(folder_host(LIFE / part))
+@each("path", "*/var/lib/trialboot/decision.json")
+def test_the_decision_says_in_which_phase_the_node_was(path: Path) -> None:
+    part = path.parents[3]
+    phase = {"armed": Phase.ARMED, "recovered": Phase.RECOVERED}.get(part.name, Phase.STEADY)
+    trial = store.read_trial(folder_host(part))
     assert (trial.phase, trial.pinned, trial.report_only) == (phase, True, "")

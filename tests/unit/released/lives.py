@@ -1,0 +1,30 @@
+"""Finds the files that released versions wrote, in `records/VERSION/PART`.
+
+A part is laid out as on the node. It is a moment of the release's life on a virtual machine
+(`python3 -m tests.vm.released VERSION FOLDER`), or one of these, which the release's own code
+wrote elsewhere:
+
+- `raid`, `systemd-boot`: on folders that look like such hosts.
+- `folders`: a rehearsal in a small virtual machine, and what pods have reached.
+
+0.1.0 has no parts, only the records of one moment.
+"""
+
+from pathlib import Path
+from typing import Final
+
+import pytest
+
+FOLDER: Final = Path(__file__).parent / "records"
+
+
+def name_of(path: Path) -> str:
+    """Return the path below `records`, as the id of a test."""
+    return str(path.relative_to(FOLDER))
+
+
+def each(argument: str, pattern: str) -> pytest.MarkDecorator:
+    """Parametrize a test with what matches the pattern in the folder of any release."""
+    found = sorted(FOLDER.glob(f"*/{pattern}"))
+    assert found, f"no release has {pattern}"
+    return pytest.mark.parametrize(argument, found, ids=name_of)
