@@ -113,7 +113,7 @@ class Prove:
     """The section `prove`: which packets are sent to prove a boot's network."""
 
     pings: bool = True
-    """The node pings its own pods, and the ends of its tunnels on other nodes."""
+    """The node pings its own pods, other nodes, the cluster's Services and its gateway."""
     enabled: bool = False
     """The targets are tried from inside pods."""
     targets: tuple[str, ...] = ("gateway", "service")

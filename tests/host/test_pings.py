@@ -216,3 +216,29 @@ def test_a_policy_that_admits_no_other_node_to_dns_pods_breaks_nothing(inside: I
     check = proof_check(now, before)
     assert check.answer is CheckAnswer.PASS
     assert check.notes[0].startswith("the cluster's DNS does not answer")
+
+
+def add_ipv6(cluster: Cluster) -> None:
+    """Give the LAN and the pod networks IPv6 addresses too."""
+    within(cluster.router, "ip addr add fd00::1/64 dev lan nodad")
+    for number in (1, *OTHERS):
+        others = (n for n in (1, *OTHERS) if n != number)
+        commands = (
+            f"ip addr add fd00::1{number}/64 dev eth0 nodad",
+            f"ip addr add fd01:0:0:{number}::1/64 dev {'cni0' if number == 1 else 'lo'} nodad",
+            "ip route add default via fd00::1",
+            *(f"ip route add fd01:0:0:{n}::/64 via fd00::1{n}" for n in others),
+        )
+        cluster.run(number, "\n".join(commands))
+    sh("ip6tables -t nat -A POSTROUTING -s fd01::/56 ! -d fd01::/56 -j MASQUERADE")
+    for _ in range(2):  # neighbour discovery waits for the link-local addresses
+        send_pings(cluster)
+
+
+def test_ipv6_is_judged_apart_from_ipv4(inside: Inside) -> None:
+    def fault(_: Cluster) -> None:
+        sh("ip6tables -t nat -F\nip6tables -A INPUT -m length --length 1400:65535 -j DROP")
+
+    before, now, _ = compare(inside, "routes", fault, add_ipv6)
+    assert "ping full-size IPv6 fd01:0:0:2::1 at 1500" in before
+    assert broken(before, now) == {"full MTU over IPv6", "pod egress over IPv6"}

@@ -8,6 +8,11 @@ from tests.system.nspawn import Machine
 from tests.system.onepod import start_pod
 from tests.system.ours import start
 from tests.system.packages import Installed
+from trialboot.core.record import plain
+from trialboot.core.verify.clusterview import Backend, Service
+from trialboot.core.verify.pingplan import PingOrder
+from trialboot.readers.ciliumnodes import PATH as CILIUM_NODES
+from trialboot.verify.proof import ORDER
 
 pytestmark = on_each_suite
 
@@ -87,6 +92,66 @@ def test_the_node_pings_its_pods_with_the_rights_that_the_service_has(machine: M
     assert (found["pods"], found["reaches"]) == (["lxc*"], [])
     (ping,) = found["pings"]
     assert (ping["family"], ping["names"], ping["answered"]) == ("IPv4", ["sleep"], True)
+
+
+OUTSIDE = """
+ip link add eth0 type veth peer name eth0 netns $1
+ip addr add 10.0.0.11/24 dev eth0
+ip link set eth0 up
+ip route add default via 10.0.0.1
+ip link add cilium_host type veth peer name cilium_net
+ip addr add 10.2.0.1/32 dev cilium_host
+ip link set cilium_host up
+ip link set lxc1a2b down
+ip link set lxc1a2b name lxc_health up
+echo 1 >/proc/sys/net/ipv4/ip_forward
+for command in 'link set lo up' 'link set eth0 up' 'addr add 10.0.0.1/24 dev eth0' \\
+    'addr add 10.3.0.1 dev lo' 'addr add 10.96.0.1 dev lo' 'route add default via 10.0.0.11'
+do nsenter --target $1 --net ip $command; done
+"""
+"""Makes the pod Cilium's health endpoint, and process $1 the gateway, a node and the Services."""
+SERVERS = """
+import os, socket
+api = socket.create_server(("", 443))
+dns = socket.socket(type=socket.SOCK_DGRAM)
+dns.setsockopt(socket.SOL_IP, 15, 1)  # IP_FREEBIND
+dns.bind(("10.96.0.1", 53))
+socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM).sendto(b"READY=1", os.environ["NOTIFY_SOCKET"])
+while True:
+    query, client = dns.recvfrom(512)
+    dns.sendto(query[:2] + bytes.fromhex("8180 0001 0001 0000 0000") + query[12:], client)
+"""
+
+
+def test_each_kind_of_ping_passes_the_sandboxes(debian: Installed, machine: Machine) -> None:
+    start_pod(machine, route=True)
+    debian.write("/srv/servers.py", SERVERS)
+    outside = ("--unit=outside", "--service-type=notify", "--property=PrivateNetwork=yes")
+    machine.run(("systemd-run", *outside, "python3", "/srv/servers.py"))
+    pid = machine.run(("systemctl", "show", "--value", "--property=MainPID", "outside")).strip()
+    machine.run(("sh", "-ec", OUTSIDE, "-", pid))
+    backends = (Backend(address="10.1.0.2"),)
+    order = PingOrder(
+        api=Service(address="10.96.0.1", port=443, backends=backends),
+        dns=Service(address="10.96.0.1", port=53, backends=backends),
+    )
+    files = {
+        ORDER: {"format": 1, "value": plain(order)},
+        CILIUM_NODES: [{"Name": "n2", "IPv4HealthIP": "10.3.0.1"}],
+    }
+    for path, value in files.items():
+        script = 'mkdir -p "${1%/*}"; echo "$2" >"$1"'
+        machine.run(("sh", "-ec", script, "-", path, json.dumps(value)))
+    pings = record(machine, "prove", "proof")["pings"]
+    assert {ping["names"][0]: ping["answered"] for ping in pings} == {
+        "sleep": True,
+        "n2": True,
+        "n2 at 1500": True,
+        "from cilium_host to the gateway": True,
+        "from lxc_health to the gateway": True,
+        "connects": True,
+        "from any pod": True,
+    }
 
 
 PROGRAMS = {

@@ -33,6 +33,10 @@ SILENT = replace(
 NO_PODS = Proof(pods=(), pings=(NODE,))
 NOTHING = Proof(pods=())
 GONE = "failed earlier in this boot, and has not answered since: "
+NO_NODES = (
+    "not tried: reach: other nodes over IPv4, "
+    "because no address in another node's pod network is known"
+)
 KINDS = ("reach: own pods over IPv4", "targets from inside pods")
 
 
@@ -94,7 +98,7 @@ def test_a_service_that_fails_forgets_nothing(tmp_path: Path) -> None:
     [
         (WHOLE, Prove(enabled=True), "", ()),
         (NO_PODS, Prove(), "", ()),
-        (NOTHING, Prove(), "there is nothing to send packets to", ()),
+        (NOTHING, Prove(), "there is nothing to send packets to", (NO_NODES,)),
         (
             NO_PODS,
             Prove(enabled=True),
@@ -146,7 +150,7 @@ DNS_SUBJECT = "reach: cluster DNS over IPv4"
 
 def host_with_services(root: Path, *rounds: tuple[Ping, ...]) -> Host:
     """Make a host on which both Services answered before, with the pings of each round."""
-    host = host_that_proves(root, *(Proof(pods=(), pings=pings) for pings in rounds))
+    host = host_that_proves(root, *(Proof(pods=(), pings=(NODE, *pings)) for pings in rounds))
     proving.remember(host, Proof(pods=(), pings=(API, DNS)))
     return host
 

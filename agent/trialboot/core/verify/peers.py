@@ -50,13 +50,7 @@ def tunnel_ends(network: Network) -> tuple[str, ...]:
     flannel and Calico route each node's pods via the tunnel's address on that node, which is
     inside that node's pod network. A gateway outside that network is reached without the tunnel.
     """
-    tunnels = {link.name for link in or_empty(network.links) if link.kind in _TUNNELS}
-    ends = {
-        route.gateway
-        for route in _routes_via_others(network)
-        if route.link in tunnels and _contains(route, route.gateway)
-    }
-    return tuple(sorted(ends))
+    return tuple(sorted({route.gateway for route in _tunnel_routes(network)}))
 
 
 def bridge_ends(network: Network, known: Iterable[str]) -> tuple[str, ...]:
@@ -87,7 +81,8 @@ def bridge_ends(network: Network, known: Iterable[str]) -> tuple[str, ...]:
 
 def pod_network_addresses(network: Network) -> tuple[Address, ...]:
     """Return the addresses that the node itself has in the pod network, without prefix length."""
-    others = (one for one in _global_addresses(network) if one.link in _CNI_LINKS)
+    links = _CNI_LINKS.union(route.link for route in _tunnel_routes(network))
+    others = (one for one in _global_addresses(network) if one.link in links)
     return tuple(
         Address(link=one.link, address=one.address.partition("/")[0], scope=one.scope)
         for one in (*_bridge_addresses(network), *others)
@@ -128,6 +123,12 @@ def _routes_via_others(network: Network) -> list[Route]:
         for route in or_empty(network.routes)
         if own and route.gateway not in {"", *own} and route.destination != "default"
     ]
+
+
+def _tunnel_routes(network: Network) -> list[Route]:
+    tunnels = {link.name for link in or_empty(network.links) if link.kind in _TUNNELS}
+    routes = _routes_via_others(network)
+    return [route for route in routes if route.link in tunnels and _contains(route, route.gateway)]
 
 
 def _contains(route: Route, address: str) -> bool:

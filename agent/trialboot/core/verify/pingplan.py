@@ -22,7 +22,7 @@ from trialboot.core.verify.peers import (
     pod_network_addresses,
     tunnel_ends,
 )
-from trialboot.core.verify.pings import FAMILIES, Group, Ping, known_names, subject_of
+from trialboot.core.verify.pings import FAMILIES, Group, Ping, grouped, known_names, subject_of
 from trialboot.core.verify.proof import Means, Way
 from trialboot.core.verify.verdict import NOT_TRIED
 
@@ -40,6 +40,12 @@ _ANY_POD, _REMOTE_POD = "from any pod", "from a pod on another node"
 """Where the DNS has answered from. A network policy may let a node reach only its own pods."""
 _AT: Final = " at "
 """Separates a node from the size in the name of a full-size ping."""
+_NOT_TRIED_WITHOUT: Final = {
+    Group.NODES: "no address in another node's pod network is known",
+    Group.FULL_SIZE: "no other node answers a small ping",
+    Group.EGRESS: "this node has no address in the pod network, or nothing outside answers it",
+}
+"""Why a group has no result. The check `pods` reports a node without pods."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -106,21 +112,34 @@ def order_of(cluster: ClusterView | Unknown | None, ignore: tuple[str, ...]) -> 
     return PingOrder(api=api, dns=dns, ignore=ignore)
 
 
-def untried_services(
-    cluster: ClusterView | Unknown | None, before: tuple[str, ...], ignore: tuple[str, ...]
+def untried_groups(
+    pings: Iterable[Ping],
+    cluster: ClusterView | Unknown | None,
+    before: tuple[str, ...],
+    ignore: tuple[str, ...],
 ) -> Iterator[str]:
-    """Yield a sentence for each Service that answered before, and cannot be tried now."""
-    if cluster is None:
-        return
-    for group in (Group.API, Group.DNS):
-        why = "the API server does not answer"
-        if isinstance(cluster, ClusterView):
-            service = cluster.api_service if group is Group.API else cluster.dns_service
-            why = "it has no ready backend" if service and not service.backends else ""
+    """Yield a sentence for each group that answered before, and has no result now."""
+    tried = grouped(pings)
+    for group, why in {**_NOT_TRIED_WITHOUT, **_why_no_services(cluster)}.items():
         for family in FAMILIES:
             subject = subject_of(group, family)
-            if why and known_names(before, group, family) and not is_line_named(subject, ignore):
+            is_owed = known_names(before, group, family) and not is_line_named(subject, ignore)
+            if is_owed and (group, family) not in tried:
                 yield f"{NOT_TRIED}{subject}, because {why}"
+
+
+def _why_no_services(cluster: ClusterView | Unknown | None) -> dict[Group, str]:
+    """Return why a Service cannot be tried. One that was deleted is not owed any more."""
+    if cluster is None:
+        return {}
+    if isinstance(cluster, Unknown):
+        return dict.fromkeys((Group.API, Group.DNS), "the API server does not answer")
+    services = {Group.API: cluster.api_service, Group.DNS: cluster.dns_service}
+    return {
+        group: "it has no ready backend"
+        for group, service in services.items()
+        if service and not service.backends
+    }
 
 
 def plan_pings(order: PingOrder, around: Surroundings) -> tuple[PlannedPing, ...]:

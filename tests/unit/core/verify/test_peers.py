@@ -122,3 +122,11 @@ def test_the_mtu_is_that_of_the_longest_route_or_of_its_link() -> None:
         mtu_towards(network, one) for one in ("10.244.7.1", "10.244.27.1", "10.1.1.1", "fd::1")
     ]
     assert mtus == [1450, 1500, 1500, 0]
+
+
+def test_a_tunnel_of_any_name_is_in_the_pod_network_if_it_leads_to_other_nodes() -> None:
+    address = Address(link="overlay", address="10.244.0.0/32", scope=0)
+    idle = replace(FLANNEL, links=(link("overlay", "vxlan"),), addresses=(address,), routes=())
+    used = with_routes(idle, route("10.244.1.0/24", gateway="10.244.1.0", device="overlay"))
+    assert pod_network_addresses(idle) == ()
+    assert pod_network_addresses(used) == (replace(address, address="10.244.0.0"),)

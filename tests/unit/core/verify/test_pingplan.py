@@ -18,7 +18,7 @@ from trialboot.core.verify.pingplan import (
     order_of,
     plan_pings,
     results_of,
-    untried_services,
+    untried_groups,
     ways_by_sender,
 )
 from trialboot.core.verify.pings import Group, Ping, judge_pings, remembered_pings
@@ -76,17 +76,26 @@ def test_only_services_that_can_answer_are_ordered() -> None:
 
 
 def test_a_known_service_that_cannot_be_tried_is_reported() -> None:
-    before = remembered_pings(send(ORDER, FLANNEL), ())
+    before, now = remembered_pings(send(ORDER, FLANNEL), ()), send(PingOrder(), FLANNEL)
     moving = replace(CLUSTER, dns_service=replace(DNS, backends=()))
-    assert list(untried_services(moving, before, ())) == [
+    assert list(untried_groups(now, moving, before, ())) == [
         "not tried: reach: cluster DNS over IPv4, because it has no ready backend"
     ]
-    assert list(untried_services(Unknown("away"), before, ("*DNS*",))) == [
+    assert list(untried_groups(now, Unknown("away"), before, ("*DNS*",))) == [
         "not tried: reach: API Service over IPv4, because the API server does not answer"
     ]
-    assert list(untried_services(moving, (), ())) == []
+    assert list(untried_groups(now, moving, (), ())) == []
     for cluster in (CLUSTER, None, replace(CLUSTER, dns_service=None)):
-        assert list(untried_services(cluster, before, ())) == []
+        assert list(untried_groups(now, cluster, before, ())) == []
+
+
+def test_a_known_group_without_a_result_is_reported() -> None:
+    before = remembered_pings(send(PingOrder(), FLANNEL), ())
+    assert [line.partition(",")[0] for line in untried_groups((), None, before, ())] == [
+        "not tried: reach: other nodes over IPv4",
+        "not tried: reach: full MTU over IPv4",
+        "not tried: reach: pod egress over IPv4",
+    ]
 
 
 @pytest.mark.parametrize(
