@@ -43,21 +43,16 @@ class _Rule(NamedTuple):
     """The sentence for a group in which nothing answers."""
     enough: int = 1
     """How many known members must be silent for a failure."""
-    is_local: bool = False
-    """The cause of a failure is certainly on this node."""
 
 
 _RULES: Final = {
-    Group.PODS: _Rule("pods", "own pods", "no pod of this node answers a ping", is_local=True),
+    Group.PODS: _Rule("pods", "own pods", "no pod of this node answers a ping"),
     # A single node may be down itself.
     Group.NODES: _Rule("nodes", "other nodes", "no pod network of another node answers", enough=2),
     Group.FULL_SIZE: _Rule(
         "full-size", "full MTU", "other nodes answer small packets, but none of the full MTU"
     ),
-    # It is tried only while the server itself answers.
-    Group.API: _Rule(
-        "api", "API Service", "the API server's Service does not connect", is_local=True
-    ),
+    Group.API: _Rule("api", "API Service", "the API server's Service does not connect"),
     Group.DNS: _Rule("dns", "cluster DNS", "the cluster's DNS does not answer"),
     Group.EGRESS: _Rule(
         "egress",
@@ -99,8 +94,12 @@ OTHER_NODES: Final = subjects_of(Group.NODES)
 
 
 def may_lie_elsewhere(subject: str) -> bool:
-    """Return whether a subject is a group of pings that may fail for a cause outside this node."""
-    return subject in subjects_of(*(group for group in Group if not _RULES[group].is_local))
+    """Return whether a group of pings can fail on a node that works, for a cause outside it.
+
+    A node that reaches no other node, or whose pods have no way out, cannot do its work whatever
+    the cause is. The API server's Service is tried only while the server itself answers.
+    """
+    return subject in subjects_of(Group.DNS, Group.FULL_SIZE)
 
 
 def judge_pings(

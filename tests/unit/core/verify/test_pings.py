@@ -194,12 +194,12 @@ def test_each_group_that_answered_is_a_line_of_the_contract() -> None:
     [
         ("reach: own pods over IPv4", False),
         ("reach: API Service over IPv4", False),
-        ("reach: other nodes over IPv6", True),
+        ("reach: other nodes over IPv6", False),
         ("reach: full MTU over IPv4", True),
         ("reach: cluster DNS over IPv4", True),
-        ("reach: pod egress over IPv4", True),
+        ("reach: pod egress over IPv4", False),
         ("link: eth0", False),
     ],
 )
-def test_only_what_needs_another_host_may_lie_elsewhere(subject: str, elsewhere: bool) -> None:
+def test_only_dns_and_the_mtu_can_fail_on_a_node_that_works(subject: str, elsewhere: bool) -> None:
     assert may_lie_elsewhere(subject) is elsewhere
