@@ -10,7 +10,13 @@ groups:
     rules:
       - alert: TrialbootRecovered
         expr: |
-          (trialboot_phase{phase="recovered"} == 1)
+          (
+            trialboot_phase{phase="recovered"} == 1
+            unless on (cluster, job, instance) (
+              trialboot_boot_set_info{state="candidate"}
+              and on (cluster, job, instance, release) trialboot_boot_set_info{state="unproven"}
+            )
+          )
           * on (cluster, job, instance) group_left (running) trialboot_info
           * on (cluster, job, instance) group_left (release) (
               trialboot_boot_set_info{state="candidate"} or on (cluster, job, instance) trialboot_info
@@ -25,10 +31,29 @@ groups:
             again. The failed boot set is not tried a second time.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootrecovered
 
+      - alert: TrialbootUnproven
+        expr: |
+          (
+            trialboot_boot_set_info{state="candidate"}
+            and on (cluster, job, instance, release) trialboot_boot_set_info{state="unproven"}
+            and on (cluster, job, instance) trialboot_phase{phase="recovered"} == 1
+          )
+          * on (cluster, job, instance) group_left (running) trialboot_info
+        labels:
+          severity: warning
+        annotations:
+          summary: "The trial of kernel {{ $labels.release }} on {{ $labels.instance }} decided nothing"
+          description: >-
+            {{ $labels.instance }} rolled back to kernel {{ $labels.running }}, and had the same fault
+            there. Kernel {{ $labels.release }} is neither proven nor to blame. The node accepts pods,
+            and does not try the change again until somebody runs "trialboot retry".
+          runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootunproven
+
       - alert: TrialbootReleaseFails
         expr: |
           count by (cluster, release) (
             trialboot_boot_set_info{state="candidate"}
+            unless on (cluster, job, instance, release) trialboot_boot_set_info{state="unproven"}
             and on (cluster, job, instance)
             trialboot_phase{phase=~"condemned|recovered|stranded"} == 1
           ) >= 2
@@ -304,7 +329,7 @@ groups:
           summary: "The rollout of a change with kernel {{ $labels.release }} has stopped"
           description: >-
             {{ $value }} nodes do not try the installed change with kernel {{ $labels.release }},
-            because it failed on another node. They stay on their known-good.
+            because its trial failed on another node. They stay on their known-good.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootfleetstopped
 
       - alert: TrialbootFleetSilent

@@ -16,6 +16,7 @@ from trialboot.core.timestamp import timestamp_of
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.report import statefile
+from trialboot.report.blame import is_blamed
 
 
 def retry(host: Host) -> int:
@@ -24,8 +25,8 @@ def retry(host: Host) -> int:
     call_daemon(host, "Retry")
     if state["condemned"]:
         for failed in state["condemned"]:
-            why = failed["why"]
-            log(f"may be tried again: {failed['release']}, which has failed here: {why}")
+            what = "has failed" if is_blamed(failed) else "is not proven"
+            log(f"may be tried again: {failed['release']}, which {what} here: {failed['why']}")
         log("«trialboot next» shows the next boot")
     elif state["report_only"] or state["phase"] in {Phase.RECOVERED, Phase.STRANDED}:
         log("trialboot starts afresh on this host; «trialboot status» shows what follows")

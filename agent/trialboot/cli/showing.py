@@ -60,6 +60,7 @@ def why(host: Host, *, as_json: bool) -> int:
     """Print the last trial in ten lines."""
     state = statefile.read_state(host)
     answer = {key: state[key] for key in ("phase", "story", "condemned", "verdict")}
+    answer["other_packages"] = state.get("other_packages")  # not in older states
     lines = _with_age(statefile.age_lines(host, state), why_lines(state))
     print_answer(lines, answer, for_tools=as_json)
     return 0

@@ -11,6 +11,8 @@ KNOWN_GOOD: Final = "trialboot-known-good"
 """The id of the known-good's entry in the boot menu."""
 WAITS_FOR_CONTRACT: Final = "it waits for this node's contract"
 """The prefix of an obstacle that disappears as soon as a contract is learned."""
+SAME_FAULT: Final = "the known-good had the same fault"
+"""The prefix of the reason for a failed trial in which the change is not to blame."""
 SHOWN_DIGITS: Final = 12
 
 
@@ -31,6 +33,25 @@ class Outcome(Word):
     SOUND = "sound"
     WORSE = "worse"
     UNSURE = "unsure"
+
+
+class Control(Word):
+    """What the known-good's boot shows about a failed trial. Never rename one: they are stored."""
+
+    PENDING = "pending"
+    """The known-good has no verdict yet."""
+    DOUBTED = "doubted"
+    """The known-good has no verdict yet, and the candidate's fault may lie elsewhere."""
+    NODE = "node"
+    """The known-good had the same fault, and it is on this node."""
+    ELSEWHERE = "elsewhere"
+    """The known-good has the same fault, and its cause may lie outside this node."""
+    OVER = "over"
+    """As `ELSEWHERE`, but the node has had a sound verdict since."""
+
+
+SHARED: Final = frozenset({Control.NODE, Control.ELSEWHERE, Control.OVER})
+"""The results with which a change is neither proven nor to blame."""
 
 
 class Level(Word):

@@ -48,6 +48,7 @@ from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.snapshots import Snapshots
 from trialboot.host.door import Host
 from trialboot.nextboot import drill
+from trialboot.report.historyfile import read_last_sound_start
 from trialboot.writers import power, store
 
 TRY_AGAIN: Final = 300.0
@@ -117,6 +118,11 @@ class TrialRunner:
         """Whether the trial has learned which boot set runs in this boot."""
         trial = self.decision.trial
         return trial.boot == self.boot and trial.running is not None
+
+    @property
+    def last_sound_start(self) -> Timestamp:
+        """When the last sound boot before a failed trial began, as `View` needs it."""
+        return read_last_sound_start(self._host, self.decision.trial)
 
     def end_delivery(self, result: str) -> None:
         """Handle the end of the node worker, which may have stored the time out of service."""

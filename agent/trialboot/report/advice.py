@@ -3,7 +3,8 @@
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
-from trialboot.core.words import Answer, Outcome, Phase, read_as
+from trialboot.core.words import Answer, Control, Outcome, Phase, Said, read_as
+from trialboot.report.blame import is_blamed, last_control
 from trialboot.report.following import (
     is_same,
     tells_after_reboot,
@@ -16,6 +17,8 @@ NOTHING: Final = "nothing"
 SEE_STATUS: Final = "«trialboot status» says what went wrong"
 FINE, LOOK, BAD, NOT_KNOWN = range(4)
 """Exit codes of `status --exit-code`, as used by monitoring plugins."""
+_RETRY: Final = "«trialboot retry» tries the change again"
+_FLEET: Final = " and lets the other nodes go on"
 _BAD_PHASES: Final = frozenset({Phase.CONDEMNED, Phase.STRANDED})
 
 
@@ -34,13 +37,30 @@ def has_worse_network(state: Mapping[str, Any]) -> bool:
 
 
 def _recovered(state: Mapping[str, Any]) -> str:
+    control = last_control(state)
+    if control == Control.ELSEWHERE:
+        return f"look for the cause in the cluster{_or_packages(state)}; then {_RETRY}"
+    if control == Control.OVER:
+        return f"the fault is over: {_RETRY}"
+    if control == Control.NODE:
+        return f"once the cause is known, {_RETRY}{_FLEET if state.get('fleet') else ''}"
     if brought := state.get("brought"):  # not in older states
         undo = f"«{brought['undo']}» undoes the update that failed, or install a newer one"
         return f"{undo}; «trialboot retry» tries it once more"
     return "update or remove what failed; «trialboot retry» tries it once more"
 
 
+def _or_packages(state: Mapping[str, Any]) -> str:
+    others = state.get("other_packages")  # not in older states
+    return ", or in the other packages" if others and others["count"] != 0 else ""
+
+
 def _stranded(state: Mapping[str, Any]) -> str:
+    if last_control(state) == Control.NODE:
+        return (
+            f"look for the cause on this node{_or_packages(state)}; a device may need a power "
+            f"cycle. A sound verdict ends this; then {_RETRY}"
+        )
     if has_worse_network(state):
         return "repair the network of this boot; a sound verdict then ends this"
     return "look at this node by hand; then «trialboot retry»"
@@ -57,7 +77,15 @@ def _armed(state: Mapping[str, Any]) -> str:
 
 
 def _for_fleet(state: Mapping[str, Any]) -> str:
-    match (state["fleet"] or {}).get("answer"):
+    fleet = state["fleet"] or {}
+    entries = fleet.get("entries", ())
+    failures = [e for e in entries if e["says"] in {Said.WORSE, Said.REFUSED}]
+    shared = [e["node"] for e in entries if e.get("shared")]  # not in older states
+    match fleet.get("answer"):
+        case Answer.FAILED if failures and all(e.get("shared") for e in failures):
+            return f"repair {failures[0]['node']}, then run «trialboot retry» there"
+        case Answer.WAIT if len(shared) > 1:
+            return f"run «trialboot why» on {shared[0]}: its known-good has a fault too"
         case Answer.FAILED:
             return "update or remove what failed; «trialboot fleet» says where, and why"
         case Answer.AWAY:
@@ -70,13 +98,18 @@ def _on_trial(state: Mapping[str, Any]) -> str:
     if not state["verdict"]:
         return f"{NOTHING} yet; the verdict is pending"
     return (
-        f"{NOTHING}: it is judged again. Or decide: «trialboot bless REASON» or "
-        "«trialboot roll-back REASON»"
+        "clear up the reasons, or the node stays cordoned; it is judged again. Or decide: "
+        "«trialboot bless REASON» or «trialboot roll-back REASON»"
     )
 
 
 def _condemned(state: Mapping[str, Any]) -> str:
     if is_same(state["known_good"], state["running"]):
+        if state["verdict"]:
+            return (
+                "clear up the reasons, or the node stays cordoned; it is judged again. Or decide: "
+                "«trialboot bless REASON»"
+            )
         return f"{NOTHING} yet; the known-good is being verified"
     return f"{NOTHING}: this host reboots into the known-good by itself"
 
@@ -161,7 +194,8 @@ def _other_facts(state: Mapping[str, Any]) -> Iterator[str]:
         what = "waits" if waits_for_fleet(state) else "is tried at the next boot"
         yield f"{state['candidate']['release']} {what}"
     if state["condemned"]:
-        yield f"{state['condemned'][-1]['release']} has failed"
+        failed = state["condemned"][-1]
+        yield f"{failed['release']} {'has failed' if is_blamed(failed) else 'is not proven'}"
     if state["refused"]:
         yield f"{state['refused']['release']} is refused"
     if state.get("hold"):  # an older version's state file has none

@@ -72,7 +72,8 @@ def _entry_lines(fleet: Mapping[str, Any]) -> Iterator[str]:
         yield "  no other node has reported on it"
     width = max((len(entry["node"]) for entry in listed), default=0)
     for entry in listed:
-        word, node = _WORDS[entry["says"]], entry["node"]
+        word = "in vain" if entry.get("shared") else _WORDS[entry["says"]]  # not in older states
+        node = entry["node"]
         text = (
             f"  {word:<7}  {node:<{width}}  {to_the_minute(entry['at'])}  {_remark(entry, fleet)}"
         )

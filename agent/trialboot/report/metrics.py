@@ -20,6 +20,7 @@ from trialboot.core.timestamp import seconds_since
 from trialboot.core.verify.checkname import CheckName
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.core.words import Level, Outcome, Phase, Risk
+from trialboot.report.blame import is_blamed
 
 _State: TypeAlias = Mapping[str, Any]
 """The state file. Right after an upgrade the previous release wrote it, without newer keys."""
@@ -94,10 +95,13 @@ def _info(state: _State) -> _Samples:
 
 
 def _boot_sets(state: _State) -> _Samples:
-    failed = dict.fromkeys(item["release"] for item in reversed(state["condemned"]))
+    newest = state["condemned"][::-1]
+    failed = dict.fromkeys(item["release"] for item in newest if is_blamed(item))
+    unproven = dict.fromkeys(item["release"] for item in newest if not is_blamed(item))
     releases = {
         "candidate": [state["candidate"]["release"]] if state["candidate"] else [],
         "condemned": list(failed)[:MAX_CONDEMNED],
+        "unproven": list(unproven)[:MAX_CONDEMNED],
         "refused": [state["refused"]["release"]] if state["refused"] else [],
     }
     return {(name, release): 1 for name, found in releases.items() for release in found}
@@ -155,7 +159,8 @@ METRICS: Final = (
     Metric(
         "trialboot_boot_set_info",
         "1 for the kernel release of each boot set that is `candidate`, `condemned` (the newest "
-        "eight releases) or `refused`; absent if none is",
+        "eight releases), `unproven` (its trial failed, but it is not blamed) or `refused`; "
+        "absent if none is",
         _boot_sets,
         ("state", "release"),
     ),

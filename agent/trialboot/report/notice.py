@@ -5,6 +5,7 @@ from typing import Any, Final
 
 from trialboot.core.words import Phase, read_as
 from trialboot.report.advice import has_worse_network
+from trialboot.report.blame import is_blamed
 from trialboot.report.following import (
     named,
     next_boot,
@@ -27,7 +28,7 @@ def condemned_lines(state: Mapping[str, Any]) -> Iterator[str]:
         why = failed["why"].removeprefix(f"{failed['release']} ")
         first = next((reason for reason in reasons if reason in why), "")
         shown = f"{why.partition(first)[0].rstrip(': ')}, for the reasons below" if first else why
-        yield f"failed: {failed['release']}: {shown}"
+        yield f"{'failed' if is_blamed(failed) else 'not proven'}: {failed['release']}: {shown}"
 
 
 def unprotected_lines(state: Mapping[str, Any]) -> list[str]:

@@ -5,7 +5,7 @@ The JSON has a format number. Format 1 has all keys that `trialboot(1)` lists.
 
 from collections import Counter
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import field, replace
 from typing import Any, Final
 
 from trialboot import __version__
@@ -14,7 +14,7 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.fleet.board import Asked, Permission
 from trialboot.core.nextboot.change import Change
-from trialboot.core.packages.brought import brought_by
+from trialboot.core.packages.brought import brought_by, others_changed
 from trialboot.core.packages.transaction import Transaction, changed_count, describe
 from trialboot.core.protection import Protection
 from trialboot.core.timestamp import NEVER, Timestamp
@@ -22,13 +22,14 @@ from trialboot.core.trial.drill import CUT_OFF
 from trialboot.core.trial.may_reboot import known_half_installed
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.reboot import boots_another, why_held_back
-from trialboot.core.trial.values import Choice, Trial, is_cut_off
+from trialboot.core.trial.values import Choice, Condemned, Trial, is_cut_off, is_known_good
 from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_idle
-from trialboot.core.words import Answer, Phase, Said
+from trialboot.core.words import Answer, Control, Outcome, Phase, Said
 from trialboot.report.statefile import FORMAT, without_names
 from trialboot.writers.store import Delivered
 
 MAX_TRANSACTIONS: Final = 10
+MAX_PACKAGES: Final = 50
 MAX_ENTRIES: Final = 20
 """How many board entries the state file lists, the worst first. A fleet may have thousands."""
 _WORST_FIRST: Final = (Said.WORSE, Said.REFUSED, Said.TRYING, Said.NEXT, Said.SOUND)
@@ -42,6 +43,15 @@ _PHASES: Final[Mapping[Phase, str]] = {
     Phase.RECOVERED: "back on the known-good; what failed is not tried again",
     Phase.STRANDED: "no proven boot set is left: this node needs a human",
 }
+_NOT_TO_BLAME: Final = "back on the known-good; the change is neither proven nor to blame"
+_COMPARED: Final[Mapping[tuple[Phase, Control | None], str]] = {
+    (Phase.CONDEMNED, Control.DOUBTED): "the fault may lie elsewhere; the known-good will show",
+    (Phase.STRANDED, Control.NODE): "the known-good has the same fault: this node needs a human",
+    (Phase.RECOVERED, Control.NODE): _NOT_TO_BLAME,
+    (Phase.RECOVERED, Control.ELSEWHERE): _NOT_TO_BLAME,
+    (Phase.RECOVERED, Control.OVER): _NOT_TO_BLAME,
+}
+"""The meanings that replace those of `_PHASES`, by the comparison of the last failed trial."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -75,6 +85,8 @@ class View:
     """Actions of the last decision are not performed yet."""
     transactions: tuple[Transaction, ...] = ()
     """Package transactions, newest last."""
+    last_sound_start: Timestamp = NEVER
+    """When the last sound boot before the last failed trial began; empty if that is not known."""
     asked: Asked | None = None
     """The fleet's last answer in this boot; None if there is none."""
     is_member: bool = False
@@ -107,8 +119,9 @@ def state_of(view: View) -> dict[str, Any]:
         "running": _choice(trial.running),
         "candidate": _choice(trial.candidate),
         "failed_before": _failed_before(trial),
-        "condemned": [without_names(item) for item in trial.condemned],
+        "condemned": [_condemned(item) for item in trial.condemned],
         "brought": _brought(view),
+        "other_packages": _other_packages(view),
         "refused": without_names(trial.refused) if trial.refused else None,
         "verdict": _verdict(trial.judged),
         "verifying": view.verifying,
@@ -144,7 +157,8 @@ def _meaning(view: View) -> str:
             return "a trial is being armed; the boot loader is not set yet"
         if why_held_back(trial, view.outlook, no_permission=view.no_permission):
             return "a change waits until the fleet lets this node try it"
-    return _PHASES[trial.phase]
+    control = trial.condemned[-1].control if trial.condemned else None
+    return _COMPARED.get((trial.phase, control), _PHASES[trial.phase])
 
 
 def _drill(view: View) -> dict[str, Any] | None:
@@ -166,15 +180,43 @@ def _drill(view: View) -> dict[str, Any] | None:
 def _failed_before(trial: Trial) -> str:
     """Return why the candidate has failed here before; empty if it has not."""
     wanted = trial.candidate.boot_set.fingerprint if trial.candidate else None
-    return next((failed.why for failed in trial.forgiven if failed.fingerprint == wanted), "")
+    blamed = (failed for failed in trial.forgiven if not failed.is_shared)
+    return next((failed.why for failed in blamed if failed.fingerprint == wanted), "")
+
+
+def _condemned(failed: Condemned) -> dict[str, Any]:
+    row = without_names(replace(failed, comparison=None))
+    return {**row, "control": str(failed.control) if failed.control else None}
+
+
+def _other_packages(view: View) -> dict[str, Any] | None:
+    """Return what else changed since the last sound boot, if the known-good has failed too."""
+    trial = view.trial
+    if not trial.condemned:
+        return None
+    failed, running, verdict = trial.condemned[-1], trial.running, trial.judged
+    is_worse = verdict is not None and verdict.outcome is Outcome.WORSE
+    is_back = trial.phase is Phase.STRANDED and running and is_known_good(trial, running)
+    if not (failed.is_shared or (is_back and is_worse)):
+        return None
+    rows = others_changed(view.transactions, view.last_sound_start, failed.at)
+    if isinstance(rows, Unknown):
+        return {"count": None, "changes": [], "unknown": rows.why}
+    changes = [without_names(row) for row in rows[:MAX_PACKAGES]]
+    return {"count": len(rows), "changes": changes, "unknown": ""}
 
 
 def _brought(view: View) -> dict[str, str] | None:
-    """Return which package run brought the last failed boot set, and how to undo it."""
+    """Return which package run brought the last failed boot set, and how to undo it.
+
+    None while the boot set is not to blame: nobody is advised to remove it then.
+    """
     trial = view.trial
     if not trial.condemned:
         return None
     failed, good = trial.condemned[-1], trial.known_good
+    if failed.control not in {None, Control.PENDING}:
+        return None
     new_kernel = good is None or good.release != failed.release
     found = brought_by(view.transactions, failed.release, failed.at, new_kernel=new_kernel)
     if found is None:
@@ -297,6 +339,7 @@ def fleet_of(asked: Asked | None, *, is_member: bool = False) -> dict[str, Any] 
                 "says": str(entry.said),
                 "at": entry.at,
                 "why": entry.why,
+                "shared": entry.shared,
                 "changes": list(entry.candidate.parts),
                 "like": entry.candidate.like,
             }
@@ -309,5 +352,5 @@ def _trying_since(asked: Asked) -> str | None:
     """Return when the oldest running trial of our waiting candidate began; None without one."""
     if asked.fingerprint is None:  # then this node itself may be the one that tries it
         return None
-    times = [entry.at for entry in asked.entries if entry.said is Said.TRYING and entry.at]
+    times = [entry.at for entry in asked.entries if entry.is_under_way and entry.at]
     return min(times, default=None)

@@ -7,11 +7,16 @@ from typing import Any, Final
 from trialboot.core.regex import regex
 from trialboot.core.words import Outcome, Phase
 from trialboot.report.advice import NOTHING, advice, headline
+from trialboot.report.blame import is_blamed
 from trialboot.report.screens import MAX_LINES, to_the_minute, whose_cordon
 
 _ARMED: Final = regex(r"^armed: The next boot (.*?)\.? \([0-9a-f]{12}\)$", re.DOTALL)
 _CAUSE: Final = "the kernel refused "
 """The prefix of reasons that quote the kernel. They explain the others, so they come first."""
+_AFTER_FAILURE: Final = frozenset({Phase.CONDEMNED, Phase.RECOVERED, Phase.STRANDED})
+_OF_FAILURE: Final = ("failed: ", "back on ", "recovered: ", "stranded: ")
+"""The prefixes of the moments of a failed trial. Under any other, a reason names its trial."""
+MAX_PACKAGES: Final = 6
 
 
 def why_lines(state: Mapping[str, Any]) -> list[str]:
@@ -26,11 +31,8 @@ def why_lines(state: Mapping[str, Any]) -> list[str]:
         to_the_minute(moment["at"]) + "  " + _ARMED.sub(r"armed: \1", moment["text"])
         for moment in state["story"][-room:]
     ]
-    reasons = list(state["condemned"][-1].get("reasons", ())) if state["condemned"] else []
-    reasons.sort(key=lambda reason: not reason.startswith(_CAUSE))
-    shown = "\n".join(moments)
-    why = [f"  reason: {reason}" for reason in reasons if reason not in shown]
-    lines = [*moments, *why[:1], *_brought_lines(state), *why[1:]]
+    why = _reason_lines(state, shown="\n".join(moments))
+    lines = [*moments, *_other_package_lines(state), *why[:1], *_brought_lines(state), *why[1:]]
     lines += [*_untried_lines(state), *_absence_lines(state)]
     if len(lines) > room:
         more = f"  … and {len(lines) - room + 1} more: trialboot why --json"
@@ -38,10 +40,45 @@ def why_lines(state: Mapping[str, Any]) -> list[str]:
     return [headline(state), *lines, f"to do: {what}"]
 
 
+def _reason_lines(state: Mapping[str, Any], shown: str) -> list[str]:
+    """Return the reasons of the failure that the story is about, unless they are `shown`."""
+    if not state["condemned"] or state["phase"] not in _AFTER_FAILURE:
+        return []
+    failed = state["condemned"][-1]
+    reasons = sorted(failed.get("reasons", ()), key=lambda reason: not reason.startswith(_CAUSE))
+    is_last = state["story"][-1]["text"].startswith(_OF_FAILURE)
+    has_other_fault = state["phase"] == Phase.STRANDED and is_blamed(failed)
+    label = "reason" if is_last and not has_other_fault else f"in the trial of {failed['release']}"
+    return [f"  {label}: {reason}" for reason in reasons if reason not in shown]
+
+
+def _other_package_lines(state: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the changes that the rollback has left in place, if the known-good failed too."""
+    others = state.get("other_packages")  # not in older states
+    if not others or state["phase"] not in _AFTER_FAILURE:
+        return
+    if others["count"] is None:
+        yield f"  which other packages changed is not known: {others['unknown']}"
+    elif not others["count"]:
+        yield "  no other package is known to have changed since the last sound boot"
+    else:
+        named = ", ".join(map(_package, others["changes"][:MAX_PACKAGES]))
+        left = others["count"] - MAX_PACKAGES
+        more = f", and {left} more" if left > 0 else ""
+        yield f"  other packages since the last sound boot, not rolled back: {named}{more}"
+
+
+def _package(change: Mapping[str, str]) -> str:
+    if not change["after"]:
+        return f"{change['name']} (removed)"
+    versions = " → ".join(filter(None, (change["before"], change["after"])))
+    return f"{change['name']} {versions}"
+
+
 def _brought_lines(state: Mapping[str, Any]) -> Iterator[str]:
     """Yield which package run brought the failed boot set, and how to hold such updates."""
     brought = state.get("brought")  # not in older states
-    if not brought or state["phase"] not in {Phase.CONDEMNED, Phase.RECOVERED, Phase.STRANDED}:
+    if not brought or state["phase"] not in _AFTER_FAILURE:
         return
     by = f"by {brought['user']}" if brought["user"] else ""
     origin = ", ".join(part for part in (brought["command"], by) if part)

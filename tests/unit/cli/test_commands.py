@@ -120,7 +120,7 @@ def test_status_is_one_line_and_a_code_for_monitoring_if_asked(shell: Shell) -> 
     [
         ("status", set(state(trial(Phase.STEADY)))),
         ("next", {"format", "phase", "refused", "next"}),
-        ("why", {"format", "phase", "story", "condemned", "verdict"}),
+        ("why", {"format", "phase", "other_packages", "story", "condemned", "verdict"}),
     ],
 )
 def test_json_is_one_object_with_a_format(shell: Shell, command: str, keys: set[str]) -> None:

@@ -16,10 +16,10 @@ from trialboot.core.facts import EntryId, ProgramSize, Unknown
 from trialboot.core.fleet.board import Asked, Candidate, Entry, Permission
 from trialboot.core.packages.transaction import State, Transaction
 from trialboot.core.protection import Protection
-from trialboot.core.trial.values import Choice, Condemned, Refused, Trial
+from trialboot.core.trial.values import Choice, Comparison, Condemned, Refused, Trial
 from trialboot.core.verify import verdict as verdicts
 from trialboot.core.verify.verdict import Check, Verdict
-from trialboot.core.words import Answer, Level, Outcome, Phase, Said
+from trialboot.core.words import Answer, Control, Level, Outcome, Phase, Said
 from trialboot.report.metrics import render
 
 OLD, NEW = "6.1.0-40-amd64", "6.19.3-amd64"
@@ -78,6 +78,13 @@ def node(
 ENDED: Final = frozenset({Phase.RECOVERED, Phase.STRANDED})
 
 
+def compared(phase: Phase, result: Control) -> dict[str, Any]:
+    """Return the state of a node whose failed trial has this result of its comparison."""
+    return node(
+        phase, trial={"condemned": (replace(FAILED, comparison=Comparison(result=result)),)}
+    )
+
+
 def protected(level: Level) -> dict[str, Any]:
     return node(outlook={"protection": Protection(level=level)})
 
@@ -122,6 +129,7 @@ JUST_STARTED: Final = state(
 """What the daemon publishes before its first snapshot: it does not even know what runs."""
 STATES: Final[Mapping[str, dict[str, Any]]] = {
     "recovered": node(Phase.RECOVERED),
+    "unproven": compared(Phase.RECOVERED, Control.OVER),
     "stranded": node(Phase.STRANDED, WORSE),
     "trial": ON_TRIAL,
     "condemned": node(Phase.CONDEMNED, WORSE, running=NEW),

@@ -21,6 +21,7 @@ from tests.unit.packaging.fleet import (
     NEW,
     ON_TRIAL,
     STATES,
+    compared,
     node,
     package_run,
     page,
@@ -30,7 +31,7 @@ from tests.unit.packaging.fleet import (
     waits_for_fleet,
 )
 from trialboot.core.packages.transaction import State
-from trialboot.core.words import Answer, Level, Phase
+from trialboot.core.words import Answer, Control, Level, Phase
 
 ROOT: Final = Path(__file__).parents[3]
 RULES: Final = sorted((ROOT / "packaging/prometheus").glob("*.rules.yml"))
@@ -127,6 +128,7 @@ BEFORE: Final = 70
 """Minutes in which a node is healthy at first. More than an hour, for one rule looks back."""
 TROUBLES: Final[Mapping[str, tuple[int, Story]]] = {
     "TrialbootRecovered": (0, [(9, STATES["recovered"])]),
+    "TrialbootUnproven": (0, [(9, STATES["unproven"])]),
     "TrialbootStranded": (0, [(9, STATES["stranded"])]),
     "TrialbootTrialOverdue": (30, [(20, ON_TRIAL), (20, node(Phase.TRIAL, None, running=NEW))]),
     "TrialbootUnsure": (30, [(40, STATES["unsure-trial"])]),
@@ -170,6 +172,18 @@ def test_two_nodes_that_fail_with_one_release_stop_its_rollout(tmp_path: Path) -
     play(tmp_path, once, quiet=15, then=[])
     twice = {**once, "worker-8": [(12, HEALTHY), (6, STATES["condemned"])]}
     play(tmp_path, twice, quiet=11, then=["TrialbootReleaseFails"])
+
+
+def test_faults_that_the_known_good_shares_are_not_counted_against_a_release(
+    tmp_path: Path,
+) -> None:
+    doubts = compared(Phase.CONDEMNED, Control.DOUBTED)
+    stories = {
+        "worker-7": [(9, doubts), (9, compared(Phase.STRANDED, Control.NODE))],
+        "worker-8": [(9, doubts), (9, STATES["unproven"])],
+    }
+    fired = ["TrialbootStranded worker-7", "TrialbootUnproven worker-8"]
+    play(tmp_path, stories, quiet=8, then=fired)
 
 
 def test_a_change_that_failed_elsewhere_is_told_once_for_the_cluster(tmp_path: Path) -> None:

@@ -41,6 +41,7 @@ from trialboot.daemon.packageruns import PackageRuns
 from trialboot.daemon.requests import event_of
 from trialboot.host.door import Host
 from trialboot.report import statefile
+from trialboot.report.historyfile import read_last_sound_start
 from trialboot.report.state import View, state_of
 from trialboot.workers import pin, snapshot, take_turn
 from trialboot.writers import store
@@ -209,7 +210,9 @@ class Life(Node):
         store.save(self.host, store.MEMBERSHIP, Membership(seen=True))
         self.board = Board(rules=Rules(), entries=(), version="1")
 
-    def hears(self, node: str, said: Said, *, why: str = "", like: str = "") -> None:
+    def hears(
+        self, node: str, said: Said, *, why: str = "", like: str = "", shared: bool = False
+    ) -> None:
         """Learn what another node says of the candidate that waits here."""
         assert self.board
         assert self.outlook
@@ -217,6 +220,7 @@ class Life(Node):
         assert candidate
         candidate = replace(candidate, like=like or candidate.like)
         entry = Entry(node=node, said=said, at=self.host.moment(), candidate=candidate, why=why)
+        entry = replace(entry, shared=shared)
         self.board = replace(self.board, entries=(*self.board.entries, entry))
         self.clock += 240
         self.publish()
@@ -367,6 +371,7 @@ class Life(Node):
                     no_permission=no_permission,
                 ),
                 transactions=self.journal,
+                last_sound_start=read_last_sound_start(self.host, trial),
                 asked=asked,
                 is_member=self.board is not None,
                 no_permission=no_permission,

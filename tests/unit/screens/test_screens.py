@@ -16,6 +16,7 @@ from typing import Any, Final
 import pytest
 
 from tests.unit import recorded
+from tests.unit.core.trial.faults import worse_by
 from tests.unit.core.trial.incident import worse
 from tests.unit.core.verify.samples import contract
 from tests.unit.loaders.host_folder import UUID
@@ -38,7 +39,7 @@ from trialboot.cli.verdictreport import verdict_lines
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.trial.events import Held, Retried
 from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome, Phase, Said
+from trialboot.core.words import SAME_FAULT, Outcome, Phase, Said
 from trialboot.writers import store
 
 HERE: Final = Path(__file__).parent
@@ -52,6 +53,8 @@ FOR_EVERYBODY: Final = tuple(
 BEFORE_THE_UPDATE: Final = 1_765_000_000
 PROGRAMS: Final = "trialboot|systemctl|journalctl|dpkg|apt-get|apt-mark|dnf"
 START: Final = "to do: 'systemctl start trialbootd'; why: 'journalctl -u trialbootd'"
+NO_ROUTES: Final = worse_by("no IPv4 route of protocol 17 is left, 2 before")
+CUT_OFF: Final = worse_by("the API server has not answered in this boot", elsewhere=True)
 
 Story = Callable[[Path], Life]
 STORIES: Final[dict[str, Story]] = {}
@@ -333,6 +336,79 @@ def stranded(root: Path) -> Life:
     return node
 
 
+@story
+def stranded_by_another_package(root: Path) -> Life:
+    """iptables came with the kernel, and breaks the network of each boot."""
+    node = steady_with_a_known_good(root)
+    node.packages |= {"bash": "5.2.15-3", "iptables": "1.8.8-1", "linux-libc-dev": NEW}
+    _upgrade(node)
+    for _ in ("the candidate", "the known-good"):
+        node.restart()
+        node.judge(NO_ROUTES)
+    return node
+
+
+@story
+def stranded_in_another_way(root: Path) -> Life:
+    node = condemned_and_back(root)
+    node.judge(NO_ROUTES)
+    return node
+
+
+@story
+def recovered_from_a_shared_fault(root: Path) -> Life:
+    """Somebody has repaired the node."""
+    node = stranded_by_another_package(root)
+    node.judge(SOUND)
+    return node
+
+
+@story
+def condemned_and_in_doubt(root: Path) -> Life:
+    """The candidate is cut off from the API server, which may be down."""
+    node = _on_trial(root)
+    node.judge(CUT_OFF)
+    return node
+
+
+@story
+def condemned_and_unsure_of_the_known_good(root: Path) -> Life:
+    node = condemned_and_back(root)
+    node.judge(Verdict(outcome=Outcome.UNSURE, reasons=("the routes could not be read",)))
+    return node
+
+
+@story
+def recovered_while_the_control_plane_is_away(root: Path) -> Life:
+    node = condemned_and_in_doubt(root)
+    node.restart()
+    node.judge(CUT_OFF)
+    return node
+
+
+@story
+def recovered_after_the_control_plane_was_away(root: Path) -> Life:
+    node = recovered_while_the_control_plane_is_away(root)
+    node.judge(SOUND)
+    return node
+
+
+@story
+def armed_while_another_node_has_a_shared_fault(root: Path) -> Life:
+    node = _in_fleet(root)
+    why = f"{SAME_FAULT}: {NO_ROUTES.reasons[0]}"
+    node.hears("worker-1", Said.WORSE, why=why, shared=True)
+    return node
+
+
+@story
+def armed_while_two_nodes_have_a_fault_from_elsewhere(root: Path) -> Life:
+    node = _in_fleet(root)
+    for name in ("worker-1", "worker-2"):
+        node.hears(name, Said.TRYING, why=f"{SAME_FAULT}: DNS does not answer", shared=True)
+    return node
+
+
 def _in_fleet(root: Path) -> Life:
     node = steady_with_a_known_good(root)
     node.join()
@@ -351,6 +427,14 @@ def _on_trial(root: Path) -> Life:
 def _upgrade(node: Life) -> None:
     node.upgrade(NEW)
     node.observe_changes()
+
+
+def _rebuild_initrd(node: Life) -> None:
+    """Arm another boot set with the new kernel, by a second package run."""
+    node.upgrade(NEW)
+    node.write(f"/boot/initrd.img-{NEW}", "rebuilt")
+    node.observe_changes()
+    assert node.decision.trial.phase is Phase.ARMED
 
 
 # --- the reader ---------------------------------------------------------------------------------
@@ -615,6 +699,60 @@ def test_a_look_without_the_daemon_knows_the_fleets_answer_too(root: Path) -> No
     store.save(node.host, store.ASKED, node.asked())
     now, daemon = (run(node, command).splitlines()[1:] for command in ("next --now", "next"))
     assert now == daemon
+
+
+@pytest.mark.parametrize(
+    "make",
+    [
+        stranded,
+        stranded_by_another_package,
+        recovered_from_a_shared_fault,
+        condemned_and_in_doubt,
+        recovered_while_the_control_plane_is_away,
+        recovered_after_the_control_plane_was_away,
+    ],
+)
+def test_no_screen_blames_a_kernel_whose_fault_may_be_shared(make: Story, root: Path) -> None:
+    node = make(root)
+    said = " ".join(screens_of(node, (*COMMANDS, "status --short")).split())
+    for blame in ("apt-mark", "apt-get remove", "has failed", f"failed: {NEW}:", "did not work"):
+        assert blame not in said
+
+
+def test_why_names_only_the_packages_since_the_last_sound_boot(root: Path) -> None:
+    node = steady_with_a_known_good(root)
+    node.packages["runc"] = "1.1.5"
+    node.upgrade(NEW)
+    node.observe_changes()
+    node.restart()
+    node.judge(SOUND)
+    node.packages["iptables"] = "1.8.8-1"
+    _rebuild_initrd(node)
+    for _ in ("the candidate", "the known-good"):
+        node.restart()
+        node.judge(NO_ROUTES)
+    said = run(node, "why", io.StringIO())
+    assert "not rolled back: iptables 1.8.8-1\n" in said
+
+
+def test_why_shows_no_reason_of_an_old_failure_under_a_later_trial(root: Path) -> None:
+    node = recovered(root)
+    assert "reason:" in run(node, "why")
+    _rebuild_initrd(node)
+    armed_again = run(node, "why")
+    node.restart()
+    on_trial = run(node, "why")
+    node.judge(SOUND)
+    for said in (armed_again, on_trial, run(node, "why")):
+        assert "armed: " in said
+        assert "testcni" not in said
+        assert "reason:" not in said
+
+
+def test_why_names_the_trial_of_a_reason_under_a_later_moment(root: Path) -> None:
+    node = recovered(root)
+    node.happens(Held(at=node.host.moment(), why="until Monday"))
+    assert f"in the trial of {NEW}: the kernel refused it" in run(node, "why", io.StringIO())
 
 
 def test_every_recorded_text_has_its_story() -> None:

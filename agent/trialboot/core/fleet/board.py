@@ -37,6 +37,8 @@ ANY: Final = Candidate(parts=(), like="")
 class Entry:
     """One node's report on a candidate, with its earlier reports."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"shared"})
+
     node: str
     said: Said
     at: Timestamp
@@ -50,8 +52,19 @@ class Entry:
 
     The candidate that is now armed on that node does so.
     """
+    shared: bool = False
+    """The node's known-good had the same fault, so the trial decided nothing.
+
+    With `worse` the fault is on that node. With `trying` it may lie elsewhere, and still lasts.
+    Releases up to 0.3.0 ignore this, and so hold back in both cases.
+    """
     earlier: tuple[Entry, ...] = ()
     """The node's reports on other candidates that are still valid."""
+
+    @property
+    def is_under_way(self) -> bool:
+        """Whether the node's trial, or its comparison with the known-good, has no result yet."""
+        return self.said is Said.TRYING and not self.shared
 
     @property
     def all(self) -> tuple[Entry, ...]:

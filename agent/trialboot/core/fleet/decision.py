@@ -2,7 +2,7 @@
 
 The rule applies to each part that a candidate changes: as many nodes may try it at once as have
 proven it, and one node if none has. Once `ENOUGH` nodes of the same cohort have proven the
-candidate, all may. A failure stops the other nodes.
+candidate, all may. A failure stops the other nodes. A fault from elsewhere passes the turn on.
 """
 
 from collections.abc import Iterable, Sequence
@@ -15,6 +15,11 @@ from trialboot.core.words import Answer, Said
 
 NEXT_LASTS: Final = 48 * 3600.0
 """Seconds after which the fleet stops waiting for a node that has requested its reboot."""
+MAX_ELSEWHERE: Final = 2
+"""The number of nodes with a lasting fault from elsewhere at which the others wait for its end.
+
+Each further trial would cost two reboots, and the cause may be a package that every node has.
+"""
 
 
 def ask(  # noqa: PLR0911  a table: the first row that fits is the answer
@@ -54,8 +59,9 @@ def ask(  # noqa: PLR0911  a table: the first row that fits is the answer
         return _wait("this node follows others (fleet.late_seconds), and no success is old enough")
     settled = [e for e in others if is_settled(e, board.rules, now)]
     busy = [e for e in others if _is_busy(e, board, now, calls=calls)]
-    if first := _first_of(busy, settled, candidate, proven):
-        return _wait(_turn_of(first))
+    first = _first_of(busy, settled, candidate, proven)
+    if against := _turn_of(first) if first else _why_outage(others):
+        return _wait(against)
     why = "this node tries it first"
     if successes:
         why = f"proven by {count_nodes(successes)}: this node is next"
@@ -152,7 +158,7 @@ def is_settled(entry: Entry, rules: Rules, now: Timestamp) -> bool:
 def _is_busy(entry: Entry, board: Board, now: Timestamp, *, calls: bool) -> bool:
     match entry.said:
         case Said.TRYING:
-            return True
+            return entry.is_under_way
         case Said.SOUND:
             return not is_settled(entry, board.rules, now)
         case Said.NEXT:
@@ -181,12 +187,21 @@ def _first_of(
 
 
 def _failure(entry: Entry, node: str) -> str:
-    what = (
-        f"a rehearsal on {node} refused it"
-        if entry.said is Said.REFUSED
-        else f"it failed on {node}"
-    )
+    what = f"it failed on {node}"
+    if entry.said is Said.REFUSED:
+        what = f"a rehearsal on {node} refused it"
+    elif entry.shared:
+        what = f"its trial on {node} decided nothing"
     return f"{what}: {entry.why}" if entry.why else what
+
+
+def _why_outage(others: Sequence[Entry]) -> str:
+    """Return why to wait for the end of faults from elsewhere; empty if few nodes have one."""
+    lasting = [entry for entry in others if entry.said is Said.TRYING and entry.shared]
+    if count_nodes(lasting) < MAX_ELSEWHERE:
+        return ""
+    names = f"{lasting[0].node} and {count_nodes(lasting) - 1} more"
+    return f"{names} have a fault on their known-good too, and are not sound again yet"
 
 
 def _turn_of(first: Entry) -> str:
@@ -197,5 +212,7 @@ def _turn_of(first: Entry) -> str:
             return f"{first.node} has just proven it, and its soak time has not passed"
         case Said.NEXT:
             return f"{first.node} is to be rebooted first"
+        case _ if first.why:
+            return f"{first.node} has a fault whose cause is not known yet: {first.why}"
         case _:
             return f"{first.node} tries it first"

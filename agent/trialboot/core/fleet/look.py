@@ -76,7 +76,7 @@ def _call(
 ) -> LookResult:
     """Return the result for a node that requests its reboot. Other nodes see that, and wait."""
     entry = result.entry
-    if entry and entry.said is Said.TRYING:  # the reboot is under way
+    if entry and entry.is_under_way:  # the reboot has begun
         return result
     if not claims:
         return replace(result, calls=True)
@@ -110,11 +110,11 @@ def _since(claim: Claim, said: Entry, written: Sequence[Entry]) -> Entry:
 def has_news(last: Looked | None, this: ThisNode, *, now: Timestamp) -> bool:
     """Return whether a node's entry has changed since its last poll.
 
-    A `trying` entry does not count, because the node wrote it before the reboot.
+    A `trying` entry without a reason does not count, because the node wrote it before the reboot.
     """
     last = last or Looked(boot=this.trial.boot)
     entry = _say_alone(last, this, now)
-    return entry != last.entry and not (entry and entry.said is Said.TRYING)
+    return entry != last.entry and not (entry and entry.is_under_way and not entry.why)
 
 
 def _say_alone(last: Looked, this: ThisNode, now: Timestamp) -> Entry | None:

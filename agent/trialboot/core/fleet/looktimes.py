@@ -16,7 +16,7 @@ from trialboot.core.fleet.own_entry import LEAVE_LASTS, ThisNode
 from trialboot.core.sha256 import sha256
 from trialboot.core.timestamp import Timestamp, seconds_since
 from trialboot.core.trial.values import Trial, is_known_good
-from trialboot.core.words import Answer, Outcome, Phase
+from trialboot.core.words import Answer, Control, Outcome, Phase
 
 SOON, RARELY = 600.0, 3600.0
 """Seconds between two polls while a candidate waits; `RARELY` once it has failed somewhere."""
@@ -112,10 +112,17 @@ def why_keep_slot(trial: Trial, claim: Claim | None, *, now: Timestamp, uptime: 
 def _reasons_to_keep(
     trial: Trial, claim: Claim | None, now: Timestamp, uptime: float
 ) -> Iterator[str]:
-    if claim:
-        failures = (each for each in trial.condemned if each.fingerprint == claim.fingerprint)
-        yield from (f"{failed.release} failed here: {failed.why}" for failed in failures)
-    if trial.phase not in {Phase.STEADY, Phase.ARMED}:
+    for failed in trial.condemned:
+        if (
+            claim
+            and failed.fingerprint == claim.fingerprint
+            and failed.control is not Control.OVER
+        ):
+            what = "is not proven" if failed.is_shared else "failed"
+            yield f"{failed.release} {what} here: {failed.why}"
+    is_over = bool(trial.condemned) and trial.condemned[-1].control is Control.OVER
+    well = {Phase.STEADY, Phase.ARMED, *((Phase.RECOVERED,) if is_over else ())}
+    if trial.phase not in well:
         yield f"the node is not well: its trial is in phase {trial.phase}"
     if claim and trial.phase is Phase.ARMED and seconds_since(claim.at, now) < LEAVE_LASTS:
         yield "the reboot that it is for may be under way"

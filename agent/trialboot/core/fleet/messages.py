@@ -153,6 +153,7 @@ def _entry_of(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
         why=_cut_why(why),
         boot_set=_word(_text_of(found, "set")),
         unless=unless,
+        shared=found.get("shared") is True and said in {Said.TRYING, Said.WORSE},
     )
 
 
@@ -202,6 +203,7 @@ def _row(entry: Entry) -> dict[str, Any]:
         "why": _cut_why(entry.why),
         "set": entry.boot_set,
         "unless": list(entry.unless),
+        "shared": entry.shared,
         "earlier": [_row(each) for each in entry.earlier],
     }
     return {key: value for key, value in row.items() if value}

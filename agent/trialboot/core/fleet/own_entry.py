@@ -19,7 +19,7 @@ from trialboot.core.nextboot.objection import objection_of
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_since
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Condemned, Trial, first_reason
-from trialboot.core.words import Outcome, Phase, Said, shown
+from trialboot.core.words import Control, Outcome, Phase, Said, shown
 
 LEAVE_LASTS: Final = 600.0
 """Seconds from a permission to its boot, after which the reboot counts as called off."""
@@ -98,7 +98,8 @@ def _unless_needless(
         about = (entry.said, entry.candidate)
         before = next((each for each in said if (each.said, each.candidate) == about), None)
         has_failed_again = before and entry.said is Said.WORSE and before.at < entry.at
-        if before and not has_failed_again:
+        has_result = before and (before.shared, bool(before.why)) < (entry.shared, bool(entry.why))
+        if before and not has_failed_again and not has_result:
             yield replace(entry, at=before.at, why=before.why)
         elif before or not _is_needless(board, entry, now):
             yield entry
@@ -119,13 +120,30 @@ def _result(
         return None
     entry = _trying(claim)
     if failed := _failure_of(trial, claim):
-        digits = shown(failed.fingerprint)
-        return replace(entry, said=Said.WORSE, at=failed.at, why=failed.why, boot_set=digits)
+        return _report_of(failed, entry)
     if _may_run(trial, claim, now):
         return entry
     if trial.known_good and trial.known_good.fingerprint == claim.fingerprint:
         return _since_proven(board, said, trial, claim, replace(entry, said=Said.SOUND, at=now))
     return None
+
+
+def _report_of(failed: Condemned, entry: Entry) -> Entry | None:
+    """Return a report with the result of a failed trial; None if its fault lay elsewhere.
+
+    A fault that may lie elsewhere is never `worse`, unless the known-good turns out to be sound.
+    """
+    if failed.control is Control.OVER:
+        return None
+    is_open = failed.control in {Control.DOUBTED, Control.ELSEWHERE}
+    return replace(
+        entry,
+        said=Said.TRYING if is_open else Said.WORSE,
+        at=failed.at,
+        why=failed.why,
+        boot_set=shown(failed.fingerprint),
+        shared=failed.is_shared,
+    )
 
 
 def _is_needless(board: Board, entry: Entry, now: Timestamp) -> bool:
@@ -165,20 +183,23 @@ def _may_run(trial: Trial, claim: Claim, now: Timestamp) -> bool:
 def _since_proven(
     board: Board, said: Iterable[Entry], trial: Trial, claim: Claim, sound: Entry
 ) -> Entry:
-    """Return a node's report on a candidate that it has proven: `sound`, or `worse`.
+    """Return a node's report on a candidate that it has proven: `sound`, unless it broke since.
 
-    If the network breaks during the soak, the report is `worse` until the next sound verdict.
-    After the soak, the candidate is not to blame.
+    If the network breaks during the soak, the report is `worse` until the next sound verdict, or
+    `trying` if the fault may lie elsewhere. After the soak, the candidate is not to blame.
     """
     runs = trial.running and trial.running.boot_set.fingerprint == claim.fingerprint
     verdict = trial.judged if runs else None
     same = (each for each in said if each.boot_set in {"", sound.boot_set})
     before = next((each for each in same if each.candidate == claim.candidate), None)
-    if before and before.said is Said.WORSE:
-        return sound if verdict and verdict.outcome is Outcome.SOUND else before
-    soaks = seconds_since(before.at if before else claim.at, sound.at) < board.rules.soak
-    if verdict and verdict.outcome is Outcome.WORSE and soaks:
-        return replace(sound, said=Said.WORSE, why=first_reason(verdict))
+    broke = before if before and (before.said is Said.WORSE or before.why) else None
+    if verdict is None or verdict.outcome is not Outcome.WORSE:
+        return sound if verdict and verdict.outcome is Outcome.SOUND else broke or sound
+    if broke and (broke.said is Said.WORSE or verdict.elsewhere):
+        return broke
+    if broke or seconds_since(before.at if before else claim.at, sound.at) < board.rules.soak:
+        how = Said.TRYING if verdict.elsewhere else Said.WORSE
+        return replace(sound, said=how, why=first_reason(verdict))
     return sound
 
 
@@ -211,12 +232,18 @@ def joined(*said: Entry) -> Entry | None:
     if not said:
         return None
     newest = sorted(said, key=lambda each: each.at, reverse=True)
-    first, *rest = sorted(newest, key=lambda each: _ORDER.index(each.said))
+    first, *rest = sorted(newest, key=_rank)
     for each in rest:
         longer = replace(first, earlier=(*first.earlier, each))
         if len(entry_text(longer).encode()) <= MAX_BYTES:
             first = longer
     return first
+
+
+def _rank(report: Entry) -> int:
+    """Return a report's place in its entry. A fault from elsewhere must not hide a failure."""
+    is_elsewhere = report.said is Said.TRYING and report.shared
+    return _ORDER.index(Said.SOUND if is_elsewhere else report.said)
 
 
 def standing(
@@ -228,8 +255,8 @@ def standing(
         if any(_replaces(one, each) for one in new):
             continue
         if failed := failures.get(each.boot_set):
-            worse = replace(each, said=Said.WORSE, at=failed.at, why=failed.why)
-            yield each if each.said is Said.WORSE else worse
+            if report := _report_of(failed, each):
+                yield each if (each.said, each.shared) == (report.said, report.shared) else report
         elif each.said is Said.SOUND:
             if is_settled(each, board.rules, now) and board.size <= CROWDED:
                 yield each

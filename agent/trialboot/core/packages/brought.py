@@ -1,11 +1,14 @@
-"""Finds the package run that installed a boot set, and the commands that undo it."""
+"""Finds the package run that installed a boot set, how to undo it, and what else came with it."""
 
+import re
 from collections.abc import Sequence
 from typing import Final
 
 from trialboot.core.dataclass import dataclass
-from trialboot.core.packages.change import PackageChange, touches_boot
+from trialboot.core.facts import Unknown
+from trialboot.core.packages.change import PackageChange, combined, touches_boot
 from trialboot.core.packages.transaction import Journal, Transaction
+from trialboot.core.regex import regex
 from trialboot.core.timestamp import Timestamp
 
 _KERNELS: Final = ("linux-image-", "proxmox-kernel-", "pve-kernel-")
@@ -13,6 +16,15 @@ _KERNELS: Final = ("linux-image-", "proxmox-kernel-", "pve-kernel-")
 others, such as linux-image-amd64, always depend on the newest kernel."""
 _RPM_ARCHITECTURES: Final = frozenset({"aarch64", "i686", "noarch", "x86_64"})
 """Architecture names that rpm uses and dpkg does not."""
+_WITH_KERNEL: Final = regex(r"linux-(headers|kbuild|tools|libc-dev|generic|virtual).*|kernel-.*")
+"""Packages that follow the kernel's version, and that a node does not run."""
+_NODE_PACKAGES: Final = regex(
+    r"(lib)?([ixe]p?b?tables|nftables|nftnl|ipset|iproute|conntrack|containerd|runc|crun|cri-o"
+    r"|docker|kube|k3s|rke2|cni|containernetworking|systemd|udev|netplan|network-?manager|ifupdown"
+    r"|apparmor|seccomp|selinux|container-selinux|firewalld|ufw|util-linux|open-iscsi|nfs).*",
+    re.IGNORECASE,
+)
+"""Packages that a node's network, containers and volumes depend on. They are listed first."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,6 +58,20 @@ def brought_by(
                 return _brought(run, kernels, rows)
     run, rows = runs[0]
     return _brought(run, rows, rows)
+
+
+def others_changed(
+    journal: Journal, since: Timestamp, until: Timestamp
+) -> tuple[PackageChange, ...] | Unknown:
+    """Return a period's package changes that a rollback leaves, the likeliest causes first."""
+    rows: tuple[PackageChange, ...] | Unknown = ()
+    for run in journal:
+        if since <= run.time <= until:
+            rows = combined(rows, run.changes)
+    if isinstance(rows, Unknown):
+        return rows
+    others = (r for r in rows if not touches_boot((r.name,)) and not _WITH_KERNEL.match(r.name))
+    return tuple(sorted(others, key=lambda row: not _NODE_PACKAGES.match(row.name)))
 
 
 def _boot_changes(run: Transaction) -> list[PackageChange]:

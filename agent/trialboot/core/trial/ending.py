@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from trialboot.core.bootset import BootSet
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial import drill
+from trialboot.core.trial import control, drill
 from trialboot.core.trial.actions import (
     Action,
     ForgetOnce,
@@ -20,6 +20,7 @@ from trialboot.core.trial.events import BootPartitionFull, Judgement, KeepFailed
 from trialboot.core.trial.values import (
     AT_REST,
     Choice,
+    Comparison,
     Condemned,
     Decision,
     Lack,
@@ -31,11 +32,12 @@ from trialboot.core.trial.values import (
     is_cut_off,
     is_known_good,
     last_failure,
+    last_failure_is_shared,
     tell_cluster,
     with_story,
     without_candidate,
 )
-from trialboot.core.words import Outcome, Phase
+from trialboot.core.words import SAME_FAULT, Outcome, Phase
 
 
 def judged(trial: Trial, event: Judgement, policy: Policy) -> Decision:
@@ -43,6 +45,8 @@ def judged(trial: Trial, event: Judgement, policy: Policy) -> Decision:
     if event.boot != trial.boot:
         return Decision(trial=trial)
     trial = replace(trial, judged=event.verdict)
+    if event.verdict.outcome is Outcome.SOUND:
+        trial = control.with_faults_over(trial)
     if not policy.armed:
         return Decision(trial=trial)
     if is_cut_off(trial):
@@ -61,8 +65,11 @@ def _judged_at_rest(trial: Trial, event: Judgement, policy: Policy) -> Decision:
     match event.verdict.outcome:
         case Outcome.WORSE:
             # Without `cordon_at_rest` this also lifts a cordon from when that option was on.
-            cordons = policy.cordon_at_rest
+            # A fault elsewhere would cordon every node at once.
+            cordons = policy.cordon_at_rest and not event.verdict.elsewhere
             no = "no reboot" if cordons else "no reboot, and no cordon by verify.cordon_at_rest"
+            if event.verdict.elsewhere:
+                no = "no reboot, and no cordon for a fault that may lie elsewhere"
             words = f"no change to blame, so {no}: {first_reason(event.verdict)}"
             tell = tell_cluster(trial, event.at, "NetworkWorse", words, cordon=cordons)
             return Decision(trial=trial, todo=(tell,))
@@ -139,7 +146,8 @@ def bless(trial: Trial, at: Timestamp, why: str) -> Decision:
 def _roll_back(trial: Trial, event: Judgement) -> Decision:
     words = f"verdict {event.verdict.outcome}: {first_reason(event.verdict)}"
     reasons = (*event.verdict.reasons, *event.verdict.evidence)
-    decision = condemn(trial, event.at, words, reasons, event.verdict.refused_programs)
+    programs, comparison = event.verdict.refused_programs, control.begin_comparison(event.verdict)
+    decision = condemn(trial, event.at, words, reasons, programs, comparison=comparison)
     if trial.known_good is None:
         return decision  # nothing to go back to
     return going_back(decision, trial.known_good, words)
@@ -158,6 +166,8 @@ def condemn(
     why: str,
     reasons: tuple[str, ...] = (),
     refused_programs: str = "",
+    *,
+    comparison: Comparison | None = None,
 ) -> Decision:
     """End a trial, and record that its boot set has failed."""
     candidate = trial.candidate
@@ -169,6 +179,7 @@ def condemn(
             at=at,
             reasons=reasons,
             programs=(refused_programs,) if refused_programs else (),
+            comparison=comparison,
         )
         trial = with_failure(trial, failed)
     trial = with_story(replace(trial, phase=Phase.CONDEMNED), at, f"failed: {why}")
@@ -184,17 +195,35 @@ def _judged_known_good(trial: Trial, event: Judgement) -> Decision:
         case Outcome.SOUND:
             return recovered(trial, event.at, running.boot_set, "has proven its network")
         case Outcome.WORSE if trial.phase is Phase.CONDEMNED:
-            why = f"the known-good fails too: {first_reason(event.verdict)}"
-            return strand(trial, event.at, why)
+            return _compared(trial, event)
         case Outcome.WORSE | Outcome.UNSURE:
             return Decision(trial=trial)
+
+
+def _compared(trial: Trial, event: Judgement) -> Decision:
+    """Decide what a worse verdict on the known-good says about the change, and about the node."""
+    verdict, reason = event.verdict, first_reason(event.verdict)
+    candidates, own = control.awaited_faults(trial), control.faults_of(verdict)
+    common = candidates & own
+    if not common:
+        how = "fails too, in another way" if candidates else "fails too"
+        return strand(trial, event.at, f"the known-good {how}: {reason}")
+    why = f"the known-good has only a part of the candidate's faults: {reason}"
+    if common == candidates:
+        trial, why = control.with_shared_fault(trial, verdict), f"{SAME_FAULT}: {reason}"
+    if not verdict.elsewhere:
+        return strand(trial, event.at, why)
+    why = f"{why}; its cause may lie outside this node, which is not kept cordoned"
+    trial = with_story(replace(trial, phase=Phase.RECOVERED), event.at, f"recovered: {why}")
+    return Decision(trial=trial, todo=(tell_cluster(trial, event.at, "FaultElsewhere", why),))
 
 
 def recovered(trial: Trial, at: Timestamp, good: BootSet, why: str) -> Decision:
     """End a rollback on the known-good; the failed boot set is not tried again."""
     trial = replace(trial, phase=Phase.RECOVERED)
     trial = with_story(trial, at, f"recovered: {good.release} {why}")
-    words = f"back on {good.release}: {last_failure(trial)}"
+    unproven = "; the change is not proven" if last_failure_is_shared(trial) else ""
+    words = f"back on {good.release}{unproven}: {last_failure(trial)}"
     return Decision(trial=trial, todo=(tell_cluster(trial, at, "Recovered", words),))
 
 

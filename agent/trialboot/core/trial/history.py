@@ -113,25 +113,45 @@ def remember(history: History, trial: Trial, now: RunningBoot) -> History:
     return tuple(_with_changes(past, now.outlook) for past in history)[-MAX_BOOTS:]
 
 
+def last_sound_start(history: History, before: Timestamp) -> Timestamp:
+    """Return when the last boot with a sound verdict before a time began; empty if not known."""
+    starts = (
+        past.at
+        for past in reversed(history)
+        if any(e.verdict.outcome is Outcome.SOUND and e.at <= before for e in past.verdicts)
+    )
+    return next(starts, NEVER)
+
+
 # --- failed boot sets ---------------------------------------------------------------------------
 
 
 def _with_failure(history: History, trial: Trial, failed: Condemned, now: RunningBoot) -> History:
     """Mark the boot of a failed boot set, or add one if none is known."""
-    if any(
-        past.condemned_at == failed.at and past.fingerprint == failed.fingerprint
-        for past in history
-    ):
-        return history
+    if any(_has_failure(past, failed) for past in history):
+        return tuple(_with_shared_fault(past, failed) for past in history)
     if len(history) >= MAX_BOOTS and failed.at < history[1].at:
         return history  # already dropped; the first entry may be the boot that reported it
     boot = _boot_of(trial, failed)
     last = history[-1] if history else None
     if last and _is_boot_of(last, boot, failed):
-        why = "" if failed.reasons else failed.why
-        ended = replace(last, end=End.CONDEMNED, condemned_at=failed.at, why=why)
+        ended = replace(last, end=End.CONDEMNED, condemned_at=failed.at, why=_why(failed))
         return (*history[:-1], ended)
     return (*history, _failed_boot(trial, failed, boot, now.version))
+
+
+def _has_failure(past: PastBoot, failed: Condemned) -> bool:
+    return past.condemned_at == failed.at and past.fingerprint == failed.fingerprint
+
+
+def _with_shared_fault(past: PastBoot, failed: Condemned) -> PastBoot:
+    """Add to the boot of a failed boot set that the known-good had the same fault, if it had."""
+    is_shared = failed.is_shared and _has_failure(past, failed)
+    return replace(past, why=failed.why) if is_shared else past
+
+
+def _why(failed: Condemned) -> str:
+    return failed.why if failed.is_shared or not failed.reasons else ""
 
 
 def _boot_of(trial: Trial, failed: Condemned) -> BootId:
@@ -166,7 +186,7 @@ def _failed_boot(trial: Trial, failed: Condemned, boot: BootId, version: str) ->
         summary=candidate.summary if candidate else "",
         known_good=trial.known_good.release if is_last and trial.known_good else "",
         condemned_at=failed.at,
-        why="" if failed.reasons else failed.why,
+        why=_why(failed),
         verdicts=judged,
         story=tuple(m for m in trial.story if m.at <= failed.at) if is_last else (),
         version=version,

@@ -11,7 +11,8 @@ A change usually takes one of these paths (`LEGAL` lists every move):
     steady -> armed ----------> condemned -> recovered    it never comes up
 
 `condemned` is the released name of "failed". If the known-good fails too, or is damaged and has no
-usable predecessor, the phase becomes `stranded`: the node stays cordoned and is not rebooted.
+usable predecessor, the phase becomes `stranded`: the node stays cordoned and is not rebooted. If
+both boots have a fault that may lie outside the node, the phase becomes `recovered` instead.
 
 Every decision must obey the following laws (see also tests/unit/core/trial/laws.py).
 
@@ -41,6 +42,9 @@ What does not count as a failure:
   offline update.
 - A drill. It makes one boot fail on purpose, and ends with the boot after that one.
 
+A fault that the known-good shares is not laid to the change, and does not prove it either: the
+boot set waits for the operator's «retry» (see `control`).
+
 In observe mode nothing is pinned, cordoned or rebooted.
 
 `step` handles `Damaged` itself, and passes every other event to one of these modules:
@@ -58,7 +62,7 @@ from dataclasses import replace
 from types import MappingProxyType
 from typing import Final
 
-from trialboot.core.trial import drill, requests
+from trialboot.core.trial import control, drill, requests
 from trialboot.core.trial.actions import Repair, Tell
 from trialboot.core.trial.arming import seen, unknown_for_long
 from trialboot.core.trial.booting import booted
@@ -99,7 +103,7 @@ LEGAL: Final[Mapping[tuple[Phase, Phase], str]] = MappingProxyType(
         (Phase.ARMED, Phase.CONDEMNED): "never came up, or roll-back",
         (Phase.TRIAL, Phase.STEADY): "sound: blessed, left for other work, or observe",
         (Phase.TRIAL, Phase.CONDEMNED): "worse, left unproven, or roll-back",
-        (Phase.CONDEMNED, Phase.RECOVERED): "known-good proven",
+        (Phase.CONDEMNED, Phase.RECOVERED): "known-good proven, or fault elsewhere",
         (Phase.CONDEMNED, Phase.STRANDED): "known-good fails or is damaged",
         (Phase.CONDEMNED, Phase.STEADY): "bless, or observe",
         (Phase.RECOVERED, Phase.ARMED): "new change",
@@ -165,6 +169,8 @@ def _checked(before: Trial, decision: Decision) -> Decision:
     after = decision.trial
     if before.phase is not after.phase and (before.phase, after.phase) not in LEGAL:
         raise IllegalMoveError(f"{before.phase} to {after.phase}")
+    if after.phase is not Phase.CONDEMNED:
+        after = control.without_open_comparison(after)
     desired_states = [action.desired for action in decision.todo if isinstance(action, Tell)]
     cordon = desired_states[-1].cordoned if desired_states else after.cordon
     replaced = after.replaced if after.phase is Phase.ARMED and after.candidate else None

@@ -4,7 +4,7 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.trial.history import FAILED, End, History, PastBoot
 from trialboot.core.trial.values import Moment, first_reason
 from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome
+from trialboot.core.words import SAME_FAULT, Outcome
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -106,9 +106,14 @@ def _failure(trial: PastTrial, node: str) -> str:
     if not boot.trial:
         head = f"{boot.release} was given up on {node}"
     back = last.release if last else boot.known_good or "the known-good"
+    if boot.why.startswith(SAME_FAULT):
+        human = "; the node needs a human" if last and last.end is End.STRANDED else ""
+        head = f"The trial of {boot.release} on {node} decided nothing"
+        return f"{head}: {back} had the same fault{human}"
     if last and last.end is End.STRANDED:
         return f"{head}, and {back} fails too: the node needs a human"
     if last and last.end is End.RECOVERED:
         return f"{head}, and the node went back by itself to {back}, which has proven its network"
-    goes = "goes" if boot.boot else "went"  # a later boot reported that this one never came up
+    # Without a boot id, a later boot reported that this one never came up.
+    goes = "goes" if boot.boot and last is None else "went"
     return f"{head}, and the node {goes} back to {back}"

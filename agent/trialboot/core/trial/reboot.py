@@ -12,8 +12,8 @@ from trialboot.core.bootset import BootSet
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Kind
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice, Trial, is_condemned
-from trialboot.core.words import KNOWN_GOOD, Phase
+from trialboot.core.trial.values import Choice, Trial
+from trialboot.core.words import KNOWN_GOOD, Control, Phase
 
 _PHASES: Final[Mapping[Phase, str]] = MappingProxyType(
     {
@@ -60,9 +60,17 @@ def _why_not_tried(trial: Trial, outlook: Outlook, good: BootSet) -> str:
     if trial.refused:
         why = "this host cannot try" if trial.refused.obstacles else "a pre-check speaks against"
         return f"{why} {trial.refused.release}"
-    is_bad = is_condemned(trial, outlook.wanted.boot_set)
-    condemned = f"{outlook.wanted.boot_set.release} has failed here and is not booted again"
-    return _PHASES.get(trial.phase, condemned if is_bad else "")
+    return _PHASES.get(trial.phase) or _why_not_again(trial, outlook.wanted.boot_set)
+
+
+def _why_not_again(trial: Trial, wanted: BootSet) -> str:
+    """Return why a boot set gets no further trial by itself; empty if it has had none."""
+    failed = next((c for c in trial.condemned if c.fingerprint == wanted.fingerprint), None)
+    if failed is None:
+        return ""
+    if failed.is_shared or failed.control is Control.DOUBTED:
+        return f"{wanted.release} is not proven here, and is not booted again by itself"
+    return f"{wanted.release} has failed here and is not booted again"
 
 
 def boots_another(

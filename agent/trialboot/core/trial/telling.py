@@ -12,8 +12,9 @@ from trialboot.core.trial.values import (
     is_cut_off,
     is_known_good,
     last_failure,
+    last_failure_is_shared,
 )
-from trialboot.core.words import Outcome, Phase
+from trialboot.core.words import Control, Outcome, Phase
 
 _ENDED: Final = frozenset({Phase.CONDEMNED, Phase.STRANDED})
 """The phases after a failure, until the known-good has proven itself."""
@@ -101,7 +102,10 @@ def _failed(before: Trial, after: Trial) -> _Told:
         end = f"the node goes back to {_known_good(after)}"
     else:
         end = f"the node cannot go back to {_known_good(after)}"
-    return f"{_candidate(after)} has failed, and {end}: {last_failure(after)}", _failures(after)
+    head = f"{_candidate(after)} has failed"
+    if any(failed.control is Control.DOUBTED for failed in after.condemned):
+        head = f"the trial of {_candidate(after)} found a fault that may lie elsewhere"
+    return f"{head}, and {end}: {last_failure(after)}", _failures(after)
 
 
 def _damaged(before: Known, after: Known) -> _Told:
@@ -129,6 +133,11 @@ def _recovered(before: Trial, after: Trial) -> _Told:
     if after.phase is not Phase.RECOVERED or before.phase is Phase.RECOVERED:
         return None
     words = f"the node has recovered on {_known_good(after)}, after {_candidate(after)} failed"
+    if last_failure_is_shared(after):
+        words = (
+            f"the node is back in service on {_known_good(after)}, and {_candidate(after)} is "
+            "neither proven nor to blame"
+        )
     return f"{words}: {last_failure(after)}", _failures(after)
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import replace
 from types import MappingProxyType
-from typing import Final
+from typing import ClassVar, Final
 
 from trialboot.core.bootset import BootSet, Fingerprint
 from trialboot.core.dataclass import dataclass
@@ -13,7 +13,7 @@ from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.actions import Action, Tell
 from trialboot.core.trial.node import DesiredState, Notice
 from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Phase
+from trialboot.core.words import SHARED, Control, Phase
 
 MAX_MOMENTS: Final = 24
 MAX_ALLOWED: Final = 8
@@ -52,8 +52,19 @@ class Choice:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class Comparison:
+    """The state of the comparison between a failed trial and the known-good's boot after it."""
+
+    result: Control
+    faults: tuple[str, ...] = ()
+    """What was broken under the candidate; kept only until the known-good has a verdict."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Condemned:
     """A boot set that failed its trial. It is not tried again until it changes or «retry»."""
+
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"comparison"})
 
     fingerprint: Fingerprint
     release: str
@@ -66,6 +77,18 @@ class Condemned:
 
     Empty if it failed for another reason, in which case other programs cannot cure it.
     """
+    comparison: Comparison | None = None
+    """None if the failure counts against the change."""
+
+    @property
+    def control(self) -> Control | None:
+        """The result of the comparison with the known-good; None if the change is to blame."""
+        return self.comparison.result if self.comparison else None
+
+    @property
+    def is_shared(self) -> bool:
+        """Whether the known-good had the same fault, so that the change is not to blame."""
+        return self.control in SHARED
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -265,6 +288,11 @@ def last_failure(trial: Trial) -> str:
     return trial.condemned[-1].why if trial.condemned else "the trial ended"
 
 
+def last_failure_is_shared(trial: Trial) -> bool:
+    """Return whether the known-good had the fault for which the last trial failed."""
+    return bool(trial.condemned) and trial.condemned[-1].is_shared
+
+
 def standing_objections(trial: Trial, wanted: Choice) -> tuple[str, ...]:
     """Return the objections to a boot set that the operator has not overruled."""
     return () if wanted.boot_set.fingerprint in trial.allowed else wanted.objections
@@ -310,6 +338,7 @@ NODE_STATES: Final[Mapping[str, tuple[bool, str, str]]] = MappingProxyType(
         "KnownGoodDamaged": (True, "False", "Warning"),
         "Stranded": (True, "False", "Warning"),
         "Recovered": (False, "True", "Warning"),
+        "FaultElsewhere": (False, "False", "Warning"),
         "BootProven": (False, "True", ""),
         "BootUnkept": (False, "True", ""),
         "NextBootUnknown": (False, "True", "Warning"),

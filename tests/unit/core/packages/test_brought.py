@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from trialboot.core.facts import Unknown
-from trialboot.core.packages.brought import brought_by
+from trialboot.core.packages.brought import brought_by, others_changed
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import Journal, Transaction
 
@@ -110,3 +110,18 @@ def test_where_no_run_is_known_nothing_is_made_up() -> None:
     blind = replace(KERNEL, changes=Unknown("no list"))
     assert brought_by((blind, EDITOR), NEW, "5", new_kernel=True) is None
     assert brought_by((KERNEL,), NEW, "1", new_kernel=True) is None
+
+
+def test_other_changes_leave_out_the_boot_set_and_list_the_nodes_packages_first() -> None:
+    iptables, headers = row("iptables", "1.8.7", "1.8.8"), row("linux-headers-amd64", "1", "2")
+    journal = (run("1", row("runc", "1", "2")), KERNEL, run("3", iptables, headers), EDITOR)
+    assert others_changed(journal, "2", "3") == (iptables, row("curl", "7", "8"))
+
+
+def test_a_package_that_was_changed_back_is_no_other_change() -> None:
+    assert others_changed((EDITOR, run("5", row("vim", "2", "1"))), "", "9") == ()
+
+
+def test_other_changes_are_unknown_if_one_run_is() -> None:
+    unread = replace(EDITOR, changes=Unknown("unread"))
+    assert others_changed((unread, KERNEL), "", "9") == Unknown("unread")

@@ -24,6 +24,7 @@ from tests.unit.core.trial.world import (
     Cordon,
     Family,
     Nature,
+    Outage,
     Shelf,
     Stage,
     Start,
@@ -158,6 +159,9 @@ class Laws:
     def verdicts(self, world: World) -> Iterator[Outcome]:
         """Give what can be found on this boot: also a known-good's network may break one day."""
         name = world.running or GOOD
+        if world.outage is not Outage.NONE:
+            yield Outcome.WORSE
+            return
         if self.nature(world, name) in JUDGED:
             yield Outcome(self.nature(world, name))
         if name == self.known_good(world) or name == GOOD:
@@ -306,6 +310,23 @@ class Laws:
         cordons = any(isinstance(a, Tell) and a.desired.cordoned for a in decision.todo)
         obeyed = not cordons or world.cordons or before.phase not in AT_REST
         self.demand(obeyed, "a verdict at rest cordons, against the policy")
+        self._check_control(world, before, decision.trial)
+
+    def _check_control(self, world: World, before: Trial, after: Trial) -> None:
+        """Check what a verdict on the known-good makes of the trial that failed before it."""
+        is_compared = before.phase is Phase.CONDEMNED and after.phase is not Phase.CONDEMNED
+        if world.family is not Family.OUTAGE or not is_compared or not after.condemned:
+            return
+        assert before.candidate
+        failed = before.candidate.boot_set
+        is_shared = any(c.is_shared for c in after.condemned if c.release == failed.release)
+        if world.victim == (failed.kernel, world.outage):
+            self.demand(is_shared, "a change is blamed for a fault that the known-good shares")
+            is_free = world.outage is not Outage.CLUSTER or not after.cordon
+            self.demand(is_free, "a fault of the cluster leaves a working node cordoned")
+        else:
+            self.demand(not is_shared, "a change is excused for a fault of its own")
+        self.demand(world.outage is not Outage.NODE or after.cordon, "a broken node is uncordoned")
 
     def _check_late(self, world: World) -> None:
         """Let the verdict on an earlier boot come in now: it must move nothing."""

@@ -6,6 +6,7 @@ from dataclasses import replace
 from functools import cache
 from itertools import product
 
+from tests.unit.core.trial.faults import worse_by
 from tests.unit.core.trial.laws import Laws
 from tests.unit.core.trial.test_machine import words as words_of
 from tests.unit.core.trial.world import (
@@ -33,6 +34,7 @@ from tests.unit.core.trial.world import (
     Cordon,
     Family,
     Nature,
+    Outage,
     Stage,
     Start,
     World,
@@ -78,6 +80,7 @@ from trialboot.core.trial.machine import IllegalMoveError
 from trialboot.core.trial.marks import Foretold, why_not_back
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.values import Decision, Failure, Trial
+from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.daemon.performing import may_be_forgotten, overtaking, without_failed
 
@@ -149,6 +152,7 @@ class Model(Laws):
         world = self._started(world)
         world = self.daemon(world)[-1][1]
         yield "the machine was restarted", world
+        yield from self._outages(world)
         for _ in range(6):
             world = self.calm(world)
         yield "the trial is over", world
@@ -160,6 +164,17 @@ class Model(Laws):
             yield "another trial, after one that has failed", self.calm(newer)
         if world.family is Family.CNI and self.nature(world, FIRST) is Nature.WORSE:
             yield from self._second_life(world)
+
+    def _outages(self, on_trial: World) -> Iterator[Step]:
+        """Yield the landmarks of a trial during each outage, up to the known-good's verdict."""
+        if on_trial.family is not Family.OUTAGE:
+            return
+        for outage in (Outage.CLUSTER, Outage.NODE):
+            world = self.judged(on_trial._replace(outage=outage), Outcome.WORSE)[-1][1]
+            for _ in range(2):
+                world = self.daemon(world)[-1][1]
+            yield f"{outage}, and the known-good runs", world
+            yield f"{outage}, also for the known-good", self.judged(world, Outcome.WORSE)[-1][1]
 
     def _second_life(self, world: World) -> Iterator[Step]:
         """Have what failed tried once more with other programs, and never with the first again."""
@@ -244,6 +259,8 @@ class Model(Laws):
                 yield from self._person(world)
             case Family.LOST:
                 yield from self._reboots_in_order(world)
+            case Family.OUTAGE:
+                yield from ((str(outage), world._replace(outage=outage)) for outage in Outage)
             case Family.LIFE | Family.STICKY | Family.WISHES | Family.UNLEARNED:
                 return
 
@@ -397,9 +414,13 @@ class Model(Laws):
         verdict = VERDICTS[outcome]
         if world.family is Family.CNI and world.running == FIRST and outcome is Outcome.WORSE:
             verdict = replace(verdict, refused_programs=world.cni)
+        if world.family is Family.OUTAGE and outcome is Outcome.WORSE:
+            verdict = self._worse_in_outage(world)
         if outcome is Outcome.SOUND:
             world = world._replace(unlearned=False)
         event = Judgement(at=AT, boot=NOW, verdict=verdict)
+        if world.family is Family.OUTAGE:
+            world = self._with_victim(world, event)
         outcomes = self.tell(world, f"judged {outcome} on {world.running}", event)
         after = outcomes[-1][1]
         knows = self.trial(after).running is not None
@@ -409,11 +430,26 @@ class Model(Laws):
             self.demand(free, "the known-good is proven sound and the node stays cordoned")
         return outcomes
 
+    def _worse_in_outage(self, world: World) -> Verdict:
+        """Return a verdict that names the outage, and the boot set's own fault if it has one."""
+        name, outage = world.running or GOOD, world.outage
+        has_own = outage is Outage.NONE or self.nature(world, name) is Nature.WORSE
+        faults = [f"{name} is broken"] * has_own + [str(outage)] * (outage is not Outage.NONE)
+        return worse_by(*faults, elsewhere=outage is Outage.CLUSTER and not has_own)
+
+    def _with_victim(self, world: World, event: Judgement) -> World:
+        """Record whether a verdict rolls a boot set back only because of an outage."""
+        phases = (self.trial(world).phase, self.shelf.step(world, event)[0].trial.phase)
+        if phases != (Phase.TRIAL, Phase.CONDEMNED):
+            return world
+        is_victim = event.verdict.reasons == (str(world.outage),)
+        return world._replace(victim=(world.running or GOOD, world.outage) if is_victim else None)
+
     def operator(self, world: World) -> Iterator[Step]:
         # Who says so of a stranded node has it in hand.
         stranded = self.trial(world).phase is Phase.STRANDED
         by = Start.HAND if stranded and world.by is Start.ONCE else world.by
-        retried = world._replace(rebooted=frozenset(), by=by, cured="", tries=0)
+        retried = world._replace(rebooted=frozenset(), by=by, cured="", tries=0, victim=None)
         yield from self.tell(retried, "the operator says retry", Retried(at=AT))
         if self.trial(world).refused:
             yield from self.tell(world, "the operator says allow", Allowed(at=AT))
@@ -767,6 +803,8 @@ class Model(Laws):
 
     def calm(self, world: World) -> World:
         """Go on for one round without accidents: the daemon works, every set shows its nature."""
+        if world.outage is not Outage.NONE:
+            world = world._replace(outage=Outage.NONE)
         dies = world.running and self.nature(world, world.running) is Nature.LATE
         late = dies and self.acts(world) and world.default is not None  # else it is the host's own
         if world.stage is not Stage.OPEN:

@@ -12,6 +12,7 @@ from tests.unit.core.trial.test_machine import (
     OTHER,
     RECOVERED,
     RETRY,
+    SOUND,
     STEADY,
     TRYING,
     WAITING,
@@ -37,7 +38,7 @@ def refused(programs: str, trial: Trial = TRYING) -> Trial:
 def back(trial: Trial) -> Trial:
     """Let the known-good run again, and prove itself."""
     trial = step(trial, booted(GOOD, LATER), ARMED).trial
-    return replace(trial, phase=Phase.RECOVERED)
+    return step(trial, judged(SOUND, LATER), ARMED).trial
 
 
 def cure(programs: str, what: Choice = NEW) -> Cured:

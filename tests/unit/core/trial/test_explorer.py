@@ -169,6 +169,20 @@ WRONG: Final = {
             "cordon.decide_cordon: drained and is_ours(node) -> False"
         ),
     },
+    Family.OUTAGE: {
+        "a fault that the known-good shares is laid to the change": (
+            "ending._compared: common == candidates -> False"
+        ),
+        "a change with a fault of its own is excused by a shared one": (
+            "ending._compared: common == candidates -> True"
+        ),
+        "a fault of the cluster strands the node": (
+            "ending._compared: not verdict.elsewhere -> True"
+        ),
+        "a node that is broken on both boots gets pods": (
+            "ending._compared: not verdict.elsewhere -> False"
+        ),
+    },
     Family.LOST: {
         "each boot relies on what the last shutdown saw, and not only the first": (
             "marks.why_not_back: set(marked) != {boot} -> False"

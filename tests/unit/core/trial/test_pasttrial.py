@@ -46,9 +46,10 @@ SENTENCES = {
     "a verdict is unsure": "It is not known if 6.1-new keeps the network of n.",
     "a candidate is worse": GOES_BACK,
     "the known-good is proven after a rollback": WENT_BACK,
-    "the known-good is not proven yet": GOES_BACK,
+    "the known-good is not proven yet": GOES_BACK.replace("goes", "went"),
     "the known-good fails too": (
-        "The trial of 6.1-new on n failed, and 6.1-good fails too: the node needs a human."
+        "The trial of 6.1-new on n decided nothing: 6.1-good had the same fault; "
+        "the node needs a human."
     ),
     "a candidate never comes up": WENT_BACK,
     "the next boot is armed": "The network of n is as it should be on 6.1-good; no trial was on.",

@@ -103,6 +103,15 @@ class Family(Word):
     UNLEARNED = "the node has no contract yet, or loses it"
     PERSON = "a person drains the node, and uncordons it"
     LOST = "first cannot mount the boot loader's partition"
+    OUTAGE = "a fault that no boot set causes comes and goes"
+
+
+class Outage(Word):
+    """A fault that every boot set has while it lasts."""
+
+    NONE = "nothing else is broken"
+    CLUSTER = "the cluster is broken"
+    NODE = "another package breaks the node"
 
 
 class Ability(Word):
@@ -219,6 +228,9 @@ class World(NamedTuple):
     """The known-good that the last shutdown saw behind a one-shot."""
     marked: frozenset[BootId] = frozenset()
     """The boots that have left a mark since the one-shot was set."""
+    outage: Outage = Outage.NONE
+    victim: tuple[str, Outage] | None = None
+    """The boot set that was last rolled back only because of an outage, and that outage."""
 
 
 POLICIES: Final = {

@@ -1,0 +1,59 @@
+"""Compares a failed trial with the boot of the known-good after it: the control experiment.
+
+The change is not to blame if the known-good has every fault that the candidate had. It is not
+proven either, so its boot set stays among those that are not tried again (ADR 23).
+"""
+
+from dataclasses import replace
+
+from trialboot.core.trial.values import Comparison, Trial, first_reason
+from trialboot.core.verify.verdict import Verdict, broken_by
+from trialboot.core.words import SAME_FAULT, Control, Outcome
+
+
+def faults_of(verdict: Verdict) -> frozenset[str]:
+    """Return the subjects of what is broken; the reasons, if no check names a subject."""
+    return frozenset(broken_by(verdict.checks) or verdict.reasons)
+
+
+def begin_comparison(verdict: Verdict) -> Comparison | None:
+    """Return what the known-good is compared with; None if the verdict found no fault."""
+    if verdict.outcome is not Outcome.WORSE:
+        return None
+    result = Control.DOUBTED if verdict.elsewhere else Control.PENDING
+    return Comparison(result=result, faults=tuple(sorted(faults_of(verdict))))
+
+
+def awaited_faults(trial: Trial) -> frozenset[str]:
+    """Return the faults of the last candidate; empty if no comparison is under way."""
+    comparison = trial.condemned[-1].comparison if trial.condemned else None
+    return frozenset(comparison.faults if comparison else ())
+
+
+def with_shared_fault(trial: Trial, verdict: Verdict) -> Trial:
+    """Record that the known-good, which got this verdict, has the faults of the last candidate."""
+    shared = replace(
+        trial.condemned[-1],
+        why=f"{SAME_FAULT}: {first_reason(verdict)}",
+        reasons=(*verdict.reasons, *verdict.evidence),
+        comparison=Comparison(result=Control.ELSEWHERE if verdict.elsewhere else Control.NODE),
+    )
+    return replace(trial, condemned=(*trial.condemned[:-1], shared))
+
+
+def without_open_comparison(trial: Trial) -> Trial:
+    """End a comparison that found no shared fault: the failure counts against the change."""
+    return _with_results(trial, {Control.PENDING, Control.DOUBTED}, None)
+
+
+def with_faults_over(trial: Trial) -> Trial:
+    """Record that the faults which lay elsewhere are over, because the node is sound again."""
+    return _with_results(trial, {Control.ELSEWHERE}, Comparison(result=Control.OVER))
+
+
+def _with_results(trial: Trial, old: set[Control], new: Comparison | None) -> Trial:
+    condemned = tuple(
+        replace(failed, comparison=new) if failed.control in old else failed
+        for failed in trial.condemned
+    )
+    return replace(trial, condemned=condemned)

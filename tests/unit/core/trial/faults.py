@@ -1,0 +1,90 @@
+"""Worse verdicts with named faults, and a node that lives through them."""
+
+from dataclasses import dataclass, field, replace
+from typing import Final, TypeAlias
+
+from tests.unit.core.verify.samples import boot_set
+from trialboot.core.facts import BootId, EntryId
+from trialboot.core.trial.actions import Action, Tell
+from trialboot.core.trial.events import Blessed, Booted, Event, Judgement, Seen
+from trialboot.core.trial.history import History, RunningBoot, remember
+from trialboot.core.trial.machine import step
+from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.notification import Known, Notification
+from trialboot.core.trial.telling import is_alarmed, notifications
+from trialboot.core.trial.values import Choice, Policy, Trial
+from trialboot.core.verify.checkname import CheckName
+from trialboot.core.verify.verdict import Finding, Verdict, check_of
+from trialboot.core.words import Outcome
+
+Step: TypeAlias = Choice | Verdict | Policy | Event
+"""A boot set boots, a verdict arrives, the policy changes, or any other event happens."""
+
+
+def worse_by(*faults: str, elsewhere: bool = False) -> Verdict:
+    """Return a worse verdict in which each fault is both a subject and a reason."""
+    name = CheckName.CLUSTER if elsewhere else CheckName.ROUTES
+    check = check_of(name, [Finding(fault, fault) for fault in faults])
+    return Verdict(outcome=Outcome.WORSE, reasons=faults, checks=(check,), elsewhere=elsewhere)
+
+
+GOOD, NEW = (Choice(entry=EntryId(name), boot_set=boot_set(name)) for name in ("good", "new"))
+SOUND: Final = Verdict(outcome=Outcome.SOUND, reasons=("all is well",))
+UNSURE: Final = Verdict(outcome=Outcome.UNSURE, reasons=("unread",))
+NO_CARD: Final = worse_by("no card")
+CUT_OFF: Final = worse_by("cut off", elsewhere=True)
+ON_TRIAL: Final[tuple[Step, ...]] = (GOOD, SOUND, Seen(at="", wanted=NEW), NEW)
+BLAMED: Final = (*ON_TRIAL, CUT_OFF, GOOD, SOUND)
+CUT_OFF_ON_BOTH: Final = (*ON_TRIAL, CUT_OFF, GOOD, CUT_OFF)
+BROKEN_ON_BOTH: Final = (*ON_TRIAL, NO_CARD, GOOD, NO_CARD)
+
+
+@dataclass
+class Played:
+    """A node after a story, with everything that it did and reported."""
+
+    trial: Trial = field(default_factory=Trial)
+    history: History = ()
+    actions: list[Action] = field(default_factory=list)
+    sent: list[Notification] = field(default_factory=list)
+
+    @property
+    def desired(self) -> DesiredState:
+        """The last desired state of the Node object."""
+        return [action.desired for action in self.actions if isinstance(action, Tell)][-1]
+
+
+def play(*steps: Step) -> Played:
+    """Play a story through the state machine, one step a minute."""
+    node, policy, alarmed, started = Played(), Policy(armed=True), False, ""
+    for minute, now in enumerate(steps):
+        at = f"2026-01-01T00:{minute:02}:00Z"
+        if isinstance(now, Policy):
+            policy = now
+            continue
+        started = at if isinstance(now, Choice) else started
+        decision = step(node.trial, _event_of(now, BootId(started), at), policy)
+        before, after = Known(trial=node.trial, alarmed=alarmed), Known(trial=decision.trial)
+        sent = notifications(before, after, at)
+        alarmed = is_alarmed(before, after, sent)
+        node.trial = decision.trial
+        node.actions += decision.todo
+        node.sent += sent
+        release = node.trial.running.boot_set.release if node.trial.running else ""
+        boot = RunningBoot(
+            at=at, started=started, release=release, seconds=None, version="", outlook=None
+        )
+        node.history = remember(node.history, node.trial, boot)
+    return node
+
+
+def _event_of(now: Choice | Verdict | Event, boot: BootId, at: str) -> Event:
+    match now:
+        case Choice():
+            return Booted(at=at, boot=boot, running=now, once_pending=False)
+        case Verdict():
+            return Judgement(at=at, boot=boot, verdict=now)
+        case Blessed():
+            return replace(now, at=at, boot=boot)
+        case _:
+            return replace(now, at=at)

@@ -1,0 +1,176 @@
+"""The known-good's boot after a rollback decides whether the change is to blame."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.trial.faults import (
+    BLAMED,
+    BROKEN_ON_BOTH,
+    CUT_OFF,
+    CUT_OFF_ON_BOTH,
+    GOOD,
+    NEW,
+    NO_CARD,
+    ON_TRIAL,
+    SOUND,
+    UNSURE,
+    Step,
+    play,
+    worse_by,
+)
+from tests.unit.core.trial.incident import OUTLOOK
+from trialboot.core.record import plain
+from trialboot.core.trial.actions import BootOnce, Reboot
+from trialboot.core.trial.events import Blessed, Retried, Seen
+from trialboot.core.trial.history import last_sound_start
+from trialboot.core.trial.pasttrial import headline, reason_of, trial_at
+from trialboot.core.trial.reboot import why_held_back
+from trialboot.core.trial.values import Policy
+from trialboot.core.verify.verdict import Verdict
+from trialboot.core.words import Control, Outcome, Phase
+
+NO_DNS = worse_by("no DNS", elsewhere=True)
+NO_CARD_AND_DNS = worse_by("no card", "no DNS")
+STRICT = Policy(armed=True, cordon_at_rest=True)
+SAME = "the known-good had the same fault"
+
+
+@pytest.mark.parametrize(
+    ("candidate", "known_good", "phase", "control", "reason", "message"),
+    [
+        (CUT_OFF, SOUND, Phase.RECOVERED, None, "Recovered", "back on 6.1-good: verdict worse"),
+        (CUT_OFF, CUT_OFF, Phase.RECOVERED, Control.ELSEWHERE, "FaultElsewhere", SAME),
+        (NO_CARD, NO_CARD, Phase.STRANDED, Control.NODE, "Stranded", f"{SAME}: no card"),
+        (NO_DNS, NO_CARD_AND_DNS, Phase.STRANDED, Control.NODE, "Stranded", SAME),
+        (NO_CARD, CUT_OFF, Phase.STRANDED, None, "Stranded", "fails too, in another way"),
+        (NO_CARD_AND_DNS, NO_CARD, Phase.STRANDED, None, "Stranded", "only a part"),
+        (NO_CARD_AND_DNS, NO_DNS, Phase.RECOVERED, None, "FaultElsewhere", "only a part"),
+        (CUT_OFF, UNSURE, Phase.CONDEMNED, Control.DOUBTED, "TrialFailed", "cut off"),
+        (NO_CARD, UNSURE, Phase.CONDEMNED, Control.PENDING, "TrialFailed", "no card"),
+    ],
+)
+def test_the_two_verdicts_decide_blame_and_cordon(
+    candidate: Verdict,
+    known_good: Verdict,
+    *,
+    phase: Phase,
+    control: Control | None,
+    reason: str,
+    message: str,
+) -> None:
+    node = play(*ON_TRIAL, candidate, GOOD, known_good)
+    assert (node.trial.phase, node.trial.condemned[-1].control) == (phase, control)
+    assert node.trial.cordon is (phase is not Phase.RECOVERED)
+    assert node.desired.reason == reason
+    assert message in node.desired.message
+    assert node.trial.known_good == GOOD.boot_set
+
+
+def test_faults_are_compared_by_subject_and_not_by_sentence() -> None:
+    reworded = replace(NO_CARD, reasons=("no card for 9 minutes",))
+    assert play(*ON_TRIAL, NO_CARD, GOOD, reworded).trial.condemned[-1].is_shared
+
+
+def test_verdicts_without_checks_are_compared_by_their_reasons() -> None:
+    one, other = (Verdict(outcome=Outcome.WORSE, reasons=(why,)) for why in ("one", "other"))
+    assert play(*ON_TRIAL, one, GOOD, one).trial.condemned[-1].is_shared
+    assert not play(*ON_TRIAL, one, GOOD, other).trial.condemned[-1].is_shared
+
+
+@pytest.mark.parametrize(
+    "failure",
+    [(GOOD,), (Policy(armed=True, unsure_rolls_back=True), UNSURE, GOOD)],
+    ids=["it went down", "it was unsure"],
+)
+def test_a_failure_without_a_fault_is_not_shared(failure: tuple[Step, ...]) -> None:
+    node = play(*ON_TRIAL, *failure, replace(UNSURE, outcome=Outcome.WORSE))
+    assert node.trial.condemned[-1].control is None
+    assert node.desired.message == "the known-good fails too: unread"
+
+
+@pytest.mark.parametrize(
+    ("story", "control"), [(CUT_OFF_ON_BOTH, Control.OVER), (BROKEN_ON_BOTH, Control.NODE)]
+)
+def test_a_later_sound_verdict_does_not_blame_the_change(
+    story: tuple[Step, ...], control: Control
+) -> None:
+    node = play(*story, SOUND)
+    assert (node.trial.phase, node.trial.cordon) == (Phase.RECOVERED, False)
+    assert node.trial.condemned[-1].control is control
+
+
+def test_a_node_that_is_repaired_tells_the_cluster_that_the_change_is_not_proven() -> None:
+    message = play(*BROKEN_ON_BOTH, SOUND).desired.message
+    assert message == f"back on 6.1-good; the change is not proven: {SAME}: no card"
+
+
+@pytest.mark.parametrize("story", [CUT_OFF_ON_BOTH, BROKEN_ON_BOTH])
+def test_a_shared_fault_costs_one_reboot_and_waits_for_retry(story: tuple[Step, ...]) -> None:
+    wants = Seen(at="", wanted=NEW)
+    later = (*story, CUT_OFF, wants, SOUND, wants, GOOD, SOUND, wants)
+    kinds = [type(action) for action in play(*later).actions]
+    assert (kinds.count(Reboot), kinds.count(BootOnce)) == (1, 1)
+    assert play(*later, Retried(at=""), wants).trial.phase is Phase.ARMED
+
+
+@pytest.mark.parametrize(
+    "end",
+    [(NEW,), (GOOD, Blessed(at="", boot="", why="fine")), (Policy(), GOOD)],
+    ids=["the rollback does not stick", "the operator blesses", "observe mode"],
+)
+def test_a_comparison_that_is_given_up_counts_against_the_change(end: tuple[Step, ...]) -> None:
+    assert play(*ON_TRIAL, CUT_OFF, *end).trial.condemned[-1].comparison is None
+
+
+def test_the_next_boot_is_not_said_to_hold_back_a_failed_change_if_its_fault_is_shared() -> None:
+    outlook = replace(OUTLOOK, wanted=NEW)
+    for story in ((*ON_TRIAL, CUT_OFF), CUT_OFF_ON_BOTH):
+        assert why_held_back(play(*story).trial, outlook).startswith("6.1-new is not proven here")
+    assert why_held_back(play(*BLAMED).trial, outlook).startswith("6.1-new has failed here")
+
+
+def test_the_record_of_a_blamed_change_has_no_key_that_older_releases_lack() -> None:
+    assert "comparison" not in plain(play(*BLAMED).trial.condemned[-1])
+
+
+def test_a_fault_that_may_lie_elsewhere_cordons_no_node_at_rest() -> None:
+    assert play(STRICT, GOOD, SOUND, NO_CARD).trial.cordon
+    assert not play(STRICT, GOOD, SOUND, NO_DNS).trial.cordon
+    assert not play(STRICT, *CUT_OFF_ON_BOTH, CUT_OFF).trial.cordon
+
+
+# --- history and notifications ------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("story", "end"), [(CUT_OFF_ON_BOTH, "."), (BROKEN_ON_BOTH, "; the node needs a human.")]
+)
+def test_the_history_does_not_blame_a_shared_fault(story: tuple[Step, ...], end: str) -> None:
+    past = trial_at(play(*story).history, 1)
+    assert reason_of(past.boot).startswith(SAME)
+    said = f"The trial of 6.1-new on n1 decided nothing: 6.1-good had the same fault{end}"
+    assert headline(past, "n1") == said
+
+
+def test_the_history_blames_a_change_whose_known_good_fails_in_another_way() -> None:
+    past = trial_at(play(*ON_TRIAL, NO_CARD, GOOD, CUT_OFF).history, 1)
+    assert "6.1-new on n1 failed, and 6.1-good fails too" in headline(past, "n1")
+
+
+def test_the_last_sound_boot_is_one_from_before_the_failure() -> None:
+    node = play(*BROKEN_ON_BOTH, SOUND)
+    assert last_sound_start(node.history, node.trial.condemned[-1].at) == node.history[0].at
+    assert last_sound_start(node.history[1:], node.trial.condemned[-1].at) == ""
+
+
+def test_notifications_do_not_blame_a_fault_from_elsewhere() -> None:
+    sent = play(*CUT_OFF_ON_BOTH, SOUND).sent[2:]
+    assert [each.event for each in sent] == [
+        "trial-failed",
+        "recovered",
+        "network-worse",
+        "resolved",
+    ]
+    assert sent[0].text.startswith("the trial of 6.1-new found a fault that may lie elsewhere")
+    assert "6.1-new is neither proven nor to blame" in sent[1].text
