@@ -77,7 +77,9 @@ def retried(trial: Trial, event: Retried) -> Decision:
         return Decision(trial=trial)
     if waits:
         trial = without_candidate(trial)
-    forgiven = trial.condemned or trial.forgiven
+    # Without any comparison, older releases can read the record again.
+    blamed = tuple(replace(c, comparison=None) for c in trial.condemned if not c.is_shared)
+    forgiven = blamed if trial.condemned else trial.forgiven
     trial = replace(trial, condemned=(), cures=(), forgiven=forgiven)
     trial = replace(trial, report_only="", once_lost=False, loses_once="")
     words = "retry: the operator lets what has failed be tried again"

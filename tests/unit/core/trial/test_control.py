@@ -134,6 +134,15 @@ def test_the_record_of_a_blamed_change_has_no_key_that_older_releases_lack() -> 
     assert "comparison" not in plain(play(*BLAMED).trial.condemned[-1])
 
 
+@pytest.mark.parametrize("story", [CUT_OFF_ON_BOTH, BROKEN_ON_BOTH, (*ON_TRIAL, CUT_OFF)])
+def test_retry_leaves_no_comparison_in_the_record(story: tuple[Step, ...]) -> None:
+    assert "comparison" not in str(plain(play(*story, Retried(at="")).trial))
+
+
+def test_a_change_whose_fault_was_shared_has_not_failed_before_after_retry() -> None:
+    assert play(*CUT_OFF_ON_BOTH, Retried(at="")).trial.forgiven == ()
+
+
 def test_a_fault_that_may_lie_elsewhere_cordons_no_node_at_rest() -> None:
     assert play(STRICT, GOOD, SOUND, NO_CARD).trial.cordon
     assert not play(STRICT, GOOD, SOUND, NO_DNS).trial.cordon
