@@ -130,3 +130,38 @@ def test_a_tunnel_of_any_name_is_in_the_pod_network_if_it_leads_to_other_nodes()
     used = with_routes(idle, route("10.244.1.0/24", gateway="10.244.1.0", device="overlay"))
     assert pod_network_addresses(idle) == ()
     assert pod_network_addresses(used) == (replace(address, address="10.244.0.0"),)
+
+
+def test_only_the_link_of_the_main_tables_unicast_route_gives_the_mtu() -> None:
+    network, _ = recorded("flannel-vxlan")
+    detour = route("10.0.0.2/32", gateway="", device="flannel.1")
+    network = with_routes(network, replace(detour, table=7), replace(detour, kind="local"))
+    assert (mtu_towards(network, "10.0.0.2"), mtu_towards(network, "10.244.50.0")) == (1500, 1450)
+    assert mtu_towards(replace(network, links=Unknown("netlink")), "10.0.0.2") == 0
+
+
+@pytest.mark.parametrize(
+    ("name", "port", "scope", "counts"),
+    [
+        ("cni0", "", 0, True),
+        ("kube-bridge", "", 0, True),
+        ("vxlan.calico", "", 0, True),
+        ("tunl0", "", 0, True),
+        ("mynet", "veth2f5c253f", 0, True),
+        ("docker0", "veth2f5c253", 0, False),
+        ("cni0", "", 253, False),
+    ],
+)
+def test_a_link_is_in_the_pod_network_by_its_name_or_by_its_pods(
+    name: str, port: str, scope: int, counts: bool
+) -> None:
+    links = (replace(link(port, "veth"), master=name),) if port else ()
+    address = Address(link=name, address="10.244.0.1/24", scope=scope)
+    network = replace(FLANNEL, links=links, addresses=(address,), routes=())
+    assert bool(pod_network_addresses(network)) is counts
+
+
+def test_only_the_256_blocks_around_the_own_one_count() -> None:
+    last = route("10.244.255.0/24", gateway="10.0.0.98", device="eth0")
+    beyond = route("10.245.0.0/24", gateway="10.0.0.99", device="eth0")
+    assert bridge_ends(with_routes(HOST_GW, last, beyond), ()) == ("10.244.255.1", *BRIDGES)

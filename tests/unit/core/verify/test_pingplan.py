@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.verify.recorded import recorded
+from tests.unit.core.verify.samples import route
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.clusterview import Backend, ClusterView, Service
 from trialboot.core.verify.facts import or_empty
@@ -252,3 +253,51 @@ def test_only_the_cnis_own_endpoint_sends_and_it_may_have_ended() -> None:
     assert ways["lxc_health"] == [Way(means=Means.ECHO, address="172.31.7.1")]
     pings = results_of(plan, {("", way): "" for way in ways[""]})
     assert names(pings, Group.EGRESS) == ["from cilium_host to the gateway"]
+
+
+def test_each_source_sends_to_one_target_of_its_own_family() -> None:
+    more = (route("default", gateway=gateway) for gateway in ("fd00::1", "172.31.7.9"))
+    network = replace(CILIUM.network, routes=(*or_empty(CILIUM.network.routes), *more))
+    servers = (Backend(address="10.0.0.2"), Backend(address="10.0.0.3"))
+    order = PingOrder(api=replace(API, backends=servers))
+    plan = plan_pings(order, replace(CILIUM, network=network))
+    targets = {ping.ways[0].address for ping in plan if ping.group is Group.EGRESS}
+    assert targets == {"172.31.7.1", "10.0.0.2"}
+
+
+# --- what is sent -------------------------------------------------------------------------------
+
+
+def test_plain_routes_lead_to_the_bridges_of_other_nodes() -> None:
+    pings = send(PingOrder(), Surroundings(network=recorded("flannel-host-gw")[0]))
+    assert names(pings, Group.NODES) == ["10.244.27.1", "10.244.84.1"]
+
+
+def test_an_address_from_outside_that_is_not_usable_gets_no_packet() -> None:
+    odd = ("127.0.0.1", "169.254.1.1", "a name")
+    backends = tuple(Backend(address=address) for address in (*odd, HERE.address))
+    order = PingOrder(api=replace(API, backends=backends), dns=replace(DNS, backends=backends))
+    around = replace(FLANNEL, nodes=(Peer(name="n2", addresses=odd),))
+    assert {way.address for way in ways_by_sender(plan_pings(order, around))[""]}.isdisjoint(odd)
+    assert order_of(ClusterView(is_of_this_boot=True), ()) == PingOrder()
+
+
+def test_each_query_asks_for_the_name_of_the_dns_service() -> None:
+    ways = ways_by_sender(plan_pings(ORDER, FLANNEL))[""]
+    assert {way.name for way in ways if way.means is Means.DNS} == {DNS.address}
+
+
+def test_a_dns_pod_that_answers_only_queries_says_nothing_about_the_mtu() -> None:
+    pings = send(ORDER, FLANNEL, lambda w: w.means is Means.ECHO and w.address == THERE.address)
+    assert "n2 at 1450" not in names(pings, Group.FULL_SIZE)
+
+
+def test_dns_pods_are_asked_directly_even_if_other_nodes_are_ignored() -> None:
+    order = replace(dns_on(HERE, THERE), ignore=("reach: other nodes*",))
+    (ping,) = (ping for ping in send(order, FLANNEL) if ping.group is Group.DNS)
+    assert (ping.names, ping.why) == (("from any pod", "from a pod on another node"), "")
+
+
+def test_a_silent_service_is_not_known_by_what_its_pods_answer_directly() -> None:
+    pings = send(dns_on(HERE, THERE), FLANNEL, lambda way: way.address == DNS.address)
+    assert [ping.names for ping in pings if ping.group is Group.DNS] == [("from any pod",)]

@@ -203,3 +203,12 @@ def test_each_group_that_answered_is_a_line_of_the_contract() -> None:
 )
 def test_only_dns_and_the_mtu_can_fail_on_a_node_that_works(subject: str, elsewhere: bool) -> None:
     assert may_lie_elsewhere(subject) is elsewhere
+
+
+def test_a_group_with_members_replaces_its_own_lines_and_no_others() -> None:
+    before = ("gateway", "ping api IPv4 connects", "ping nodes IPv4 n9", "ping pods IPv4 java")
+    assert remembered_pings((DNS, node("n2")), before) == (
+        "ping api IPv4 connects",
+        "ping pods IPv4 coredns",
+        "ping nodes IPv4 n2",
+    )
