@@ -7,7 +7,8 @@ wrote elsewhere:
 - `raid`, `systemd-boot`: on folders that look like such hosts.
 - `folders`: a rehearsal in a small virtual machine, and what pods have reached.
 
-0.1.0 has no parts, only the records of one moment.
+`0.3.0/first-verdict` is from the disk of a virtual machine that was stopped after its first sound
+verdict, while the pin worker ran. 0.1.0 has no parts, only the records of one moment.
 """
 
 from pathlib import Path

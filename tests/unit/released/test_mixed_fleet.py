@@ -72,3 +72,8 @@ def test_a_node_of_today_keeps_off_what_failed_on_an_older_one(older: Path) -> N
     assert not read.unread
     assert ask(read, "new", NEW, now=at(600)).answer is Answer.FAILED
     assert read == replace(board(replace(says("old", Said.WORSE, 600), why="w")), size=len(text))
+
+
+def test_an_older_node_holds_back_for_a_fault_that_the_known_good_shares(older: Path) -> None:
+    for said, answer in ((Said.TRYING, "wait"), (Said.WORSE, "failed")):
+        assert asks(older, replace(says("new", said), shared=True))[:2] == [[], answer]

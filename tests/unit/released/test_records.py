@@ -17,9 +17,10 @@ from trialboot.core.facts import ApiServer, Package
 from trialboot.core.fleet.board import Asked, Membership, Waiting
 from trialboot.core.fleet.look import Looked
 from trialboot.core.nextboot.rehearsal import Rehearsal
-from trialboot.core.nextboot.snapshot import BootedSet
+from trialboot.core.nextboot.snapshot import BootedSet, StartedPrograms
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.record import plain
+from trialboot.core.trial.actions import Keep, PinKnownGood, Tell
 from trialboot.core.trial.drill import Order
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.history import PastBoot
@@ -55,6 +56,7 @@ KINDS: Final[dict[str, Any]] = {
     "ran": BootedSet,
     "reached": tuple[str, ...],
     "rehearsal": Rehearsal,
+    "started": StartedPrograms,
     "transactions": tuple[Transaction, ...],
     "waiting": Waiting,
     "wish": DesiredState,
@@ -119,3 +121,9 @@ def test_the_decision_says_in_which_phase_the_node_was(path: Path) -> None:
     phase = {"armed": Phase.ARMED, "recovered": Phase.RECOVERED}.get(part.name, Phase.STEADY)
     trial = store.read_trial(folder_host(part))
     assert (trial.phase, trial.pinned, trial.report_only) == (phase, True, "")
+
+
+def test_a_decision_that_was_cut_short_still_has_its_actions() -> None:
+    decision = store.read_decision(folder_host(FOLDER / "0.3.0/first-verdict"))
+    assert isinstance(decision, Decision)
+    assert [type(action) for action in decision.todo] == [Keep, PinKnownGood, Tell]
