@@ -10,7 +10,7 @@ from trialboot.core.verify.clusterview import ClusterView
 from trialboot.core.verify.contract import is_line_named
 from trialboot.core.verify.facts import or_empty
 from trialboot.core.verify.operatorchecks import operator_check
-from trialboot.core.verify.pingplan import PingOrder, order_of, untried_groups
+from trialboot.core.verify.pingplan import PingOrder, awaits_dns_pods, order_of, untried_groups
 from trialboot.core.verify.pings import Group, subjects_of
 from trialboot.core.verify.proof import TARGETS, Proof, answers_of, proof_check
 from trialboot.core.verify.verdict import NOT_TRIED, Check, CheckAnswer, Verdict
@@ -73,15 +73,21 @@ class SlowChecks:
         check = _with_untried(proof_check(proof, before), proof, self._config.prove)
         if proof is None:
             return check
-        if self._config.prove.pings and isinstance(proof, Proof) and not proof.untried:
-            groups = untried_groups(proof.pings, cluster, or_empty(before or ()), self._ignore)
-            check = replace(check, untried=(*check.untried, *groups))
         if isinstance(cluster, ClusterView) and not self._order.dns:
             # Its pods were going away. They may be unable to start until this node is uncordoned.
             self._silent -= set(subjects_of(Group.DNS))
-        return self._remember(
-            check, {} if isinstance(proof, Unknown) else answers_of(proof, before)
-        )
+        if isinstance(proof, Unknown):
+            return self._remember(check, {})
+        check = self._remember(check, answers_of(proof, before))
+        if not self._config.prove.pings or proof.untried:
+            return check
+        known = or_empty(before or ())
+        groups = untried_groups(proof.pings, cluster, known, self._ignore)
+        check = replace(check, untried=(*check.untried, *groups))
+        if check.answer is CheckAnswer.PASS and awaits_dns_pods(cluster, known, self._ignore):
+            reasons = tuple(line.removeprefix(NOT_TRIED) for line in check.untried)
+            return replace(check, answer=CheckAnswer.NO_VERDICT, reasons=reasons, waits=True)
+        return check
 
     def _remember(self, check: Check, answers: Mapping[str, CheckAnswer]) -> Check:
         """Return the check, undecided if traffic that failed earlier has not succeeded since."""

@@ -10,7 +10,7 @@ from tests.fakes.folder import write
 from trialboot.config import Config, Prove
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.clusterview import Backend, ClusterView, Service
+from trialboot.core.verify.clusterview import Backend, ClusterView, NodePod, Service
 from trialboot.core.verify.pingplan import PingOrder
 from trialboot.core.verify.pings import Group, Ping
 from trialboot.core.verify.proof import Proof, Reach
@@ -172,6 +172,15 @@ def test_the_proof_runs_again_when_dns_pods_become_ready(tmp_path: Path) -> None
     assert store.load(host, proving.ORDER, PingOrder) == PingOrder(
         api=API_SERVICE, dns=DNS_SERVICE
     )
+
+
+def test_the_verdict_waits_for_dns_pods_that_may_be_starting_here(tmp_path: Path) -> None:
+    slow_checks = SlowChecks(host_with_services(tmp_path, (API,), (API, DNS)), Config())
+    starting = replace(NO_DNS_POD, pods=(NodePod(uid="1", name="kube-system/coredns-1"),))
+    _, check = slow_checks.run_if_due((), starting)
+    assert (check.answer, check.waits) == (CheckAnswer.NO_VERDICT, True)
+    assert check.reasons == (f"{DNS_SUBJECT}, because it has no ready backend",)
+    assert slow_checks.run_if_due((), CLUSTER)[1].answer is CheckAnswer.PASS
 
 
 def test_silence_of_dns_pods_that_were_going_away_is_forgotten(tmp_path: Path) -> None:

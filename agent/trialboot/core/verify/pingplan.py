@@ -122,10 +122,26 @@ def untried_groups(
     tried = grouped(pings)
     for group, why in {**_NOT_TRIED_WITHOUT, **_why_no_services(cluster)}.items():
         for family in FAMILIES:
-            subject = subject_of(group, family)
-            is_owed = known_names(before, group, family) and not is_line_named(subject, ignore)
-            if is_owed and (group, family) not in tried:
-                yield f"{NOT_TRIED}{subject}, because {why}"
+            if _is_owed(group, family, before, ignore) and (group, family) not in tried:
+                yield f"{NOT_TRIED}{subject_of(group, family)}, because {why}"
+
+
+def awaits_dns_pods(
+    cluster: ClusterView | Unknown | None, before: tuple[str, ...], ignore: tuple[str, ...]
+) -> bool:
+    """Return whether the DNS is owed and has no ready pod, while pods of this node still start.
+
+    They may be the DNS pods. A drained node does not wait, because none can start there.
+    """
+    if not isinstance(cluster, ClusterView) or Group.DNS not in _why_no_services(cluster):
+        return False
+    is_starting = any(not (pod.is_ready or pod.in_host_network) for pod in cluster.pods)
+    return is_starting and any(_is_owed(Group.DNS, one, before, ignore) for one in FAMILIES)
+
+
+def _is_owed(group: Group, family: str, before: tuple[str, ...], ignore: tuple[str, ...]) -> bool:
+    is_ignored = is_line_named(subject_of(group, family), ignore)
+    return bool(known_names(before, group, family)) and not is_ignored
 
 
 def _why_no_services(cluster: ClusterView | Unknown | None) -> dict[Group, str]:

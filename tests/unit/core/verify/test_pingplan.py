@@ -8,7 +8,7 @@ import pytest
 from tests.unit.core.verify.recorded import recorded
 from tests.unit.core.verify.samples import route
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.clusterview import Backend, ClusterView, Service
+from trialboot.core.verify.clusterview import Backend, ClusterView, NodePod, Service
 from trialboot.core.verify.facts import or_empty
 from trialboot.core.verify.peers import Peer
 from trialboot.core.verify.pingplan import (
@@ -16,6 +16,7 @@ from trialboot.core.verify.pingplan import (
     LocalPod,
     PingOrder,
     Surroundings,
+    awaits_dns_pods,
     order_of,
     plan_pings,
     results_of,
@@ -88,6 +89,22 @@ def test_a_known_service_that_cannot_be_tried_is_reported() -> None:
     assert list(untried_groups(now, moving, (), ())) == []
     for cluster in (CLUSTER, None, replace(CLUSTER, dns_service=None)):
         assert list(untried_groups(now, cluster, before, ())) == []
+
+
+def test_dns_is_awaited_only_while_its_pods_may_be_starting_here() -> None:
+    before = ("ping dns IPv4 from any pod",)
+    pod = NodePod(uid="1", name="kube-system/coredns-1")
+    starting = replace(CLUSTER, dns_service=replace(DNS, backends=()), pods=(pod,))
+    assert awaits_dns_pods(starting, before, ())
+    assert not awaits_dns_pods(starting, (), ())
+    assert not awaits_dns_pods(starting, before, ("reach: cluster DNS*",))
+    for cluster in (
+        Unknown("away"),
+        replace(starting, dns_service=DNS),
+        replace(starting, pods=()),
+        replace(starting, pods=(replace(pod, is_ready=True), replace(pod, in_host_network=True))),
+    ):
+        assert not awaits_dns_pods(cluster, before, ())
 
 
 def test_a_known_group_without_a_result_is_reported() -> None:
