@@ -32,7 +32,7 @@ from trialboot.core.errors import ConfigError, HostError, LoaderError, Trialboot
 from trialboot.core.facts import Unknown
 from trialboot.core.formats.handwritten import decode, encode
 from trialboot.core.formats.settings import flat
-from trialboot.core.protection import is_below
+from trialboot.core.protection import FIRST_REBOOT, is_below
 from trialboot.core.words import Level
 from trialboot.host.door import Host
 from trialboot.host.files import errors_as, write_durably
@@ -85,7 +85,10 @@ def arm(host: Host, *, accepted: str | None) -> int:
     _write_armed(host, least)
     log(f"armed, with protection {diagnosis.level}; «trialboot status» shows what follows")
     if examined.unread_running:
-        log("to do: reboot once; what runs now is not known, and cannot become the known-good")
+        log("what runs now is not known, and cannot become the known-good")
+        log(f"to do: {FIRST_REBOOT}")
+    if examined.provisional:
+        log(f"the first known-good is provisional: {examined.provisional}")
     if diagnosis.reasons:
         log("not protected (trialboot doctor says what to do):")
         for reason in diagnosis.reasons:

@@ -63,6 +63,7 @@ def examine(host: Host) -> Examined:
         protection=_protection(menu, loader),
         kept=decision if isinstance(decision, Unknown) else _kept(known, outlook),
         unread_running=_why_unknown(outlook if isinstance(outlook, Unknown) else outlook.running),
+        provisional="" if isinstance(outlook, Unknown) else outlook.provisional,
         unread_wanted=_why_unknown(outlook if isinstance(outlook, Unknown) else outlook.wanted),
         running=_guarded(lambda: host.read_text("/proc/cmdline").strip()),
         following=wanted if isinstance(wanted, Unknown) else wanted.arguments,

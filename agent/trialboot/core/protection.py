@@ -6,6 +6,8 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.words import Level
 
+FIRST_REBOOT: Final = "reboot once by hand, with a console in reach: that boot has no way back"
+"""The advice for a host on which only a reboot can bring a known-good."""
 _BEST_FIRST: Final = tuple(Level)
 
 

@@ -1,18 +1,28 @@
 """Finds out what this boot loaded: from the kernel's command line, once per boot.
 
 The first snapshot of a boot does this and stores the result. Later, packages may have replaced the
-files.
+files. If that happens before a known-good is kept, a provisional boot set may take its place.
 """
 
 from contextlib import suppress
+from dataclasses import replace
 from typing import Final
 
+from trialboot.config import Mode, read_mode
 from trialboot.core.bootset import Fingerprint
 from trialboot.core.commandline import plain_command_line, without_word, word_of
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.bootedentry import entry_of, is_own_start
-from trialboot.core.loaders.menu import BOOT_WORD, KEXEC_WORD, KNOWN_GOOD, Menu, MenuEntry
+from trialboot.core.loaders.menu import (
+    BOOT_WORD,
+    KEXEC_WORD,
+    KNOWN_GOOD,
+    Menu,
+    MenuEntry,
+    wanted_entry,
+)
+from trialboot.core.nextboot.provisional import can_be_provisional
 from trialboot.core.nextboot.snapshot import BootDetail, BootedSet
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Phase
@@ -29,23 +39,64 @@ from trialboot.writers.vault import bootsets
 _PATHS: Final = (f"{store.STATE}/ran.json", f"{store.RUN}/ran.json")
 """Where the result is stored. The second copy survives a purge and reinstallation within one boot;
 by then our own hard links have changed the files' ctime."""
+_UNTIL_REBOOT: Final = "; a reboot makes it known"
 
 
 def read_booted_set(
     context: NextBootContext, trial: Trial, *, remember: bool
 ) -> BootedSet | Unknown:
     """Return what this boot loaded, and store it if `remember` is set."""
-    for path in _PATHS:
-        stored = store.load(context.host, path, BootedSet)
-        if isinstance(stored, BootedSet) and stored.boot == context.kernel.boot:
-            return stored
-    booted = try_read(lambda: _find_booted_set(context, trial))
-    if remember and isinstance(booted, BootedSet):
+    stored = _load(context)
+    booted: BootedSet | Unknown
+    if stored:
+        booted = _replacement(context, trial, stored) or stored
+    else:
+        booted = try_read(lambda: _find_booted_set(context, trial))
+    if remember and isinstance(booted, BootedSet) and booted is not stored:
         # On a full disk each snapshot identifies it again, as long as its files do not change.
         with suppress(StoreError):
             for path in _PATHS:
                 store.save(context.host, path, booted)
     return booted
+
+
+def _load(context: NextBootContext) -> BootedSet | None:
+    for path in _PATHS:
+        stored = store.load(context.host, path, BootedSet)
+        if isinstance(stored, BootedSet) and stored.boot == context.kernel.boot:
+            return stored
+    return None
+
+
+def _replacement(context: NextBootContext, trial: Trial, stored: BootedSet) -> BootedSet | None:
+    """Return a provisional boot set for an armed host that can no longer keep what it booted."""
+    if trial.pinned or read_mode(context.host) is not Mode.ARMED:
+        return None
+    # Not `stored.entry`: the menu's first entry keeps its id when it gets a newer kernel.
+    entry = try_read(lambda: _entry_for(context, _loader_command_line(context)))
+    if isinstance(entry, Unknown):
+        return None
+    present = read_detail(context, entry)
+    if isinstance(present, Unknown) or present.boot_set == stored.detail.boot_set:
+        return None
+    why = f"the files of {present.boot_set.release} have changed since this boot"
+    found = _find_provisional(context, trial, entry.id, present, why)
+    return found and replace(found, settings=stored.settings)
+
+
+def _find_provisional(
+    context: NextBootContext, trial: Trial, entry: EntryId, present: BootDetail, why: str
+) -> BootedSet | None:
+    """Return the running entry with its present files, if that is the only way back; or None."""
+    if trial.pinned or isinstance(context.menu, Unknown):
+        return None
+    menu, runs = context.menu, context.kernel
+    wanted = try_read(lambda: known(read_detail(context, known(wanted_entry(menu)).entry)))
+    if isinstance(wanted, Unknown) or not can_be_provisional(
+        present, wanted, context.snapshot, release=runs.release, build=parse_build(runs.version)
+    ):
+        return None
+    return replace(_booted_set(context, entry, present), provisional=why)
 
 
 def _find_booted_set(context: NextBootContext, trial: Trial) -> BootedSet:
@@ -80,15 +131,24 @@ def _loader_command_line(context: NextBootContext) -> str:
 def _find_by_entry(context: NextBootContext, line: str, trial: Trial) -> BootedSet:
     if found := _find_foretold(context, line, trial):
         return found
-    menu = known(context.menu)
-    entry = known(entry_of(menu, line))
-    menu_entry = next(each for each in menu.entries if each.id == entry)
-    detail = read_detail(context, menu_entry)
+    menu_entry = _entry_for(context, line)
+    entry, detail = menu_entry.id, read_detail(context, menu_entry)
     if isinstance(detail, Unknown):
         return _find_candidate(context, entry, trial) or known(detail)
     if why := _changed_since_boot(context, menu_entry, detail):
-        return _find_candidate(context, entry, trial) or known(Unknown(why))
+        return (
+            _find_candidate(context, entry, trial)
+            or _find_provisional(context, trial, entry, detail, why.removesuffix(_UNTIL_REBOOT))
+            or known(Unknown(why))
+        )
     return _booted_set(context, entry, detail)
+
+
+def _entry_for(context: NextBootContext, line: str) -> MenuEntry:
+    """Return the menu entry with this command line. Raises `HostError`."""
+    menu = known(context.menu)
+    entry = known(entry_of(menu, line))
+    return next(each for each in menu.entries if each.id == entry)
 
 
 def _find_foretold(context: NextBootContext, line: str, trial: Trial) -> BootedSet | None:
@@ -131,11 +191,11 @@ def _changed_since_boot(context: NextBootContext, entry: MenuEntry, detail: Boot
         if isinstance(place, Unknown):
             return place.why
         if context.host.path(place).stat().st_ctime > context.kernel.boot_time:
-            return f"{place} has changed since this boot; a reboot makes it known"
+            return f"{place} has changed since this boot{_UNTIL_REBOOT}"
     modules_now = try_read(lambda: module_files(context, context.kernel.release))
     for name, tree in (("firmware", detail.firmware), ("module", modules_now)):
         if isinstance(tree, Unknown):
             return tree.why
         if tree.newest_change > context.kernel.boot_time:
-            return f"the {name} tree has changed since this boot; a reboot makes it known"
+            return f"the {name} tree has changed since this boot{_UNTIL_REBOOT}"
     return ""

@@ -1,7 +1,7 @@
 """Builds the outlook: what runs, what would boot next, and what that changes."""
 
 from trialboot.config import read_config
-from trialboot.core.bootset import UNREAD
+from trialboot.core.bootset import UNREAD, BootSet
 from trialboot.core.commandline import word_of
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ConfigError, HostError
@@ -92,7 +92,8 @@ def read_outlook(
         now = None if isinstance(runs, Unknown) else runs.boot_set.fingerprint
         tried = read_rehearsed(host, after.boot_set.fingerprint, rows, candidate, runs=now)
     rows = tried.rows
-    unseen = _not_seen(context, base, after)
+    provisional = _why_provisional(booted, good)
+    unseen = (*filter(None, [provisional]), *_not_seen(context, base, after))
     if isinstance(rows, Unknown):
         text = f"What the next boot changes is not known: {rows.why}."
     else:
@@ -136,6 +137,7 @@ def read_outlook(
         rehearsed=tried.sentence,
         unrehearsed=tried.is_due,
         taken_with=tried.taken_with,
+        provisional=provisional,
     )
 
 
@@ -305,6 +307,18 @@ def _stale(context: NextBootContext, wanted: _Wanted) -> tuple[str, ...] | Unkno
     if isinstance(place, Unknown):
         return place
     return initrd.read_stale(context.host, place, wanted.detail.boot_set.release) if place else ()
+
+
+def _why_provisional(booted: BootedSet | Unknown, good: BootSet | None) -> str:
+    """Return why the boot set to go back to has never booted as it is; empty if it has."""
+    if isinstance(booted, Unknown) or not booted.provisional:
+        return ""
+    runs = booted.detail.boot_set
+    if good and good != runs:
+        return ""
+    return (
+        f"{runs.release} runs, but has never booted with its present files: {booted.provisional}"
+    )
 
 
 def _not_seen(

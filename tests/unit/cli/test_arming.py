@@ -242,7 +242,7 @@ def test_arm_says_that_a_host_whose_boot_is_not_known_needs_a_reboot(node: Shell
     assert ("to do: reboot once" in node.err) is bool(examine(node.host).unread_running)
     node.write("/proc/cmdline", "panic=10 typed by hand\n")
     assert node.run("arm") == 0
-    assert "to do: reboot once; what runs now is not known" in node.err
+    assert "to do: reboot once by hand, with a console in reach: that boot has no way" in node.err
 
 
 @pytest.mark.parametrize("accept", [[], ["--accept-protection", "userspace-only"]])

@@ -218,6 +218,9 @@ def test_next_now_looks_by_itself_and_remembers_nothing(shell: Shell) -> None:
     host.install_kernel(NEW_RELEASE, "bnx2")
     host.menu(NEW_RELEASE)
     host.boots(OLD_RELEASE, started=0)
+    assert shell.main(host.host, "next", "--now", "--exit-code") == 1
+    assert "has never booted with its present files" in shell.out
+    host.menu(OLD_RELEASE)
     assert shell.main(host.host, "next", "--now", "--exit-code") == 2
     assert "has changed since this boot" in shell.out
 

@@ -172,6 +172,8 @@ class Examined:
     protection: Protection | Unknown
     kept: Kept | Unknown | None
     """None as long as no boot set has proven itself."""
+    provisional: str = ""
+    """Why the first known-good has never booted with its present files; empty if it has."""
     unread_running: str = ""
     """Why the running boot set is not known, and so cannot be kept; empty if it is known."""
     unread_wanted: str = ""

@@ -88,8 +88,11 @@ class BootedSet:
     """What one boot loaded. It is read once, at its start: files on disk may change later."""
 
     STORED_AS: ClassVar[str] = "Ran"
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"provisional"})
 
     boot: BootId
     entry: EntryId
     detail: BootDetail
     settings: tuple[Setting, ...] | Unknown = ()
+    provisional: str = ""
+    """What has changed since the boot, if `detail` has the entry's present files; else empty."""

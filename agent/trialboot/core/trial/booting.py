@@ -28,6 +28,9 @@ def booted(trial: Trial, event: Booted, policy: Policy) -> Decision:
     if event.boot == trial.boot and (
         trial.running is not None or isinstance(event.running, Unknown)
     ):
+        if isinstance(event.running, Choice) and not trial.pinned:
+            # What ran may be gone from the disk: a provisional boot set has taken its place.
+            trial = replace(trial, running=event.running)
         return Decision(trial=trial)
     if policy.armed and trial.drill and drill.is_cut_off_now(trial.drill, event):
         return drill.cut_off(trial, event, trial.drill)

@@ -1,5 +1,7 @@
 """Defines the outlook: the summary of the next boot on which the daemon bases its decisions."""
 
+from typing import ClassVar
+
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.nextboot.change import Change
@@ -14,6 +16,8 @@ from trialboot.core.trial.values import Choice
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Outlook:
     """The boot side of a snapshot, small enough for the memory of the daemon."""
+
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"provisional"})
 
     taken_at: Timestamp
     boot: BootId
@@ -63,6 +67,8 @@ class Outlook:
     """A rehearsal of the kernel of `wanted` is due."""
     taken_with: str = ""
     """`Manifest.seen` of the CNI programs that the kernel of `wanted` accepted in a rehearsal."""
+    provisional: str = ""
+    """Why the base of `changes` has never booted with its present files; empty if it has."""
 
 
 def booted_of(outlook: Outlook) -> Booted:

@@ -1,0 +1,67 @@
+"""When the running kernel's entry, with its present files, is a way back from a new kernel."""
+
+from dataclasses import replace
+from typing import Final
+
+import pytest
+
+from tests.unit.core.verify.samples import boot_set
+from trialboot.core.facts import Unknown
+from trialboot.core.filetree import Tree
+from trialboot.core.nextboot.facts import Equipment, Interface, Module, ModuleTree
+from trialboot.core.nextboot.provisional import can_be_provisional
+from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
+from trialboot.core.packages.transaction import WHOLE
+from trialboot.core.timestamp import NEVER
+
+BUILD: Final = "#1 SMP Ubuntu"
+UNREAD: Final = Unknown("not read")
+TAKEN: Final = Snapshot(
+    taken_at=NEVER,
+    kernel=UNREAD,
+    modules=(Module(name="igb"), Module(name="livepatch_7")),
+    firmware=UNREAD,
+    packages=UNREAD,
+    condition=WHOLE,
+    equipment=Equipment(
+        interfaces=(Interface(name="eth0", driver="igb", default_route=True),), devices=()
+    ),
+    dkms=(),
+    settings=(),
+    boot_next="",
+    evidence=(),
+)
+
+
+def detail(release: str) -> BootDetail:
+    return BootDetail(
+        boot_set=replace(boot_set(), release=release, modules=release, initrd=release),
+        firmware=Tree(files=()),
+        modules=ModuleTree(release=release, names=("igb",), builtin=()),
+        build=BUILD,
+    )
+
+
+OLD, NEW = detail("old"), detail("new")
+
+
+@pytest.mark.parametrize("banner", [BUILD, f"{BUILD} (Ubuntu 5.15.0-160.170-generic)"])
+def test_running_kernel_is_a_way_back_from_another_release(banner: str) -> None:
+    assert can_be_provisional(replace(OLD, build=banner), NEW, TAKEN, release="old", build=BUILD)
+
+
+@pytest.mark.parametrize(
+    ("present", "wanted", "build"),
+    [
+        pytest.param(OLD, OLD, BUILD, id="no other kernel waits"),
+        pytest.param(detail("older"), NEW, BUILD, id="another release"),
+        pytest.param(OLD, NEW, "#2 SMP Ubuntu", id="another build"),
+        pytest.param(OLD, NEW, "", id="the running build is not known"),
+        pytest.param(replace(OLD, initrd_damage="empty"), NEW, BUILD, id="empty initrd"),
+        pytest.param(
+            replace(OLD, modules=replace(OLD.modules, names=())), NEW, BUILD, id="no driver"
+        ),
+    ],
+)
+def test_entry_is_no_way_back(present: BootDetail, wanted: BootDetail, build: str) -> None:
+    assert not can_be_provisional(present, wanted, TAKEN, release="old", build=build)

@@ -1,0 +1,32 @@
+"""Decisions on a host that has no known-good yet, or only a provisional one."""
+
+from dataclasses import replace
+from typing import Final
+
+from tests.unit.core.verify.samples import boot_set
+from trialboot.core.facts import BootId, EntryId, Unknown
+from trialboot.core.trial.events import Booted
+from trialboot.core.trial.machine import step
+from trialboot.core.trial.values import Choice, Policy, Trial
+
+BOOT: Final = BootId("b")
+RAN: Final = Choice(entry=EntryId("old"), boot_set=boot_set())
+PRESENT: Final = replace(RAN, boot_set=replace(RAN.boot_set, firmware="updated"))
+FIRST: Final = Trial(boot=BOOT, running=RAN)
+
+
+def running_after(trial: Trial, running: Choice | Unknown) -> Choice | None:
+    event = Booted(at="2026-01-02T12:30:15Z", boot=BOOT, running=running, once_pending=False)
+    return step(trial, event, Policy(armed=True)).trial.running
+
+
+def test_provisional_boot_set_replaces_one_that_was_not_kept() -> None:
+    assert running_after(FIRST, PRESENT) == PRESENT
+
+
+def test_running_boot_set_is_final_once_a_known_good_is_pinned() -> None:
+    assert running_after(replace(FIRST, known_good=RAN.boot_set, pinned=True), PRESENT) == RAN
+
+
+def test_running_boot_set_is_not_forgotten_when_it_cannot_be_read() -> None:
+    assert running_after(FIRST, Unknown("no menu")) == RAN

@@ -1,0 +1,113 @@
+"""A host that was updated since its boot: when its first reboot has a way back."""
+
+import time
+from pathlib import Path
+
+import pytest
+
+from tests.unit.scenarios.node import ICE, Node, furnish, node
+from tests.unit.workers.debian_host import NEW, OLD
+from trialboot.cli import commands
+from trialboot.core.facts import Unknown
+from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
+from trialboot.core.trial.events import Judgement, Seen
+from trialboot.core.trial.machine import step
+from trialboot.core.trial.outlook import booted_of
+from trialboot.core.trial.values import Choice, Policy, Trial
+from trialboot.core.verify.verdict import Verdict
+from trialboot.core.words import Outcome, Phase
+from trialboot.writers.vault import bootsets
+from trialboot.writers.vault.bootsets import Sources
+
+ARMED = Policy(armed=True)
+
+
+def updated_before_installation(root: Path) -> Node:
+    host = furnish(Node(root), OLD)
+    host.menu(OLD)
+    host.boots(OLD, started=time.time() - 3600)
+    return host
+
+
+def updated_while_observed(root: Path) -> Node:
+    host = node(root)
+    host.install_firmware({ICE: "ice 1.3.36.0"})
+    return host
+
+
+def assert_first_reboot_is_a_trial(host: Node, trial: Trial) -> None:
+    """Decide as the daemon does, and keep the known-good from the files that are there now."""
+    outlook = host.look()
+    assert f"{OLD} runs, but has never booted with its present files" in outlook.provisional
+    trial = step(trial, booted_of(outlook), ARMED).trial
+    verdict = Verdict(outcome=Outcome.SOUND, reasons=())
+    pinned = step(trial, Judgement(at=outlook.taken_at, boot=trial.boot, verdict=verdict), ARMED)
+    keep = pinned.todo[0]
+    assert isinstance(keep, Keep)
+    assert keep.boot_set.release == OLD
+    sources = Sources(
+        kernel=host.image.format(OLD),
+        initrds=(host.initrd.format(OLD),),
+        firmware="/lib/firmware",
+        modules=f"/lib/modules/{OLD}",
+    )
+    bootsets.keep(host.host, keep.boot_set, sources)
+    host.remember(pinned.trial)
+    outlook = host.look()
+    assert outlook.provisional in outlook.not_seen
+    assert isinstance(outlook.wanted, Choice)
+    assert outlook.wanted.boot_set.release == NEW
+    wanted = Choice(entry=outlook.wanted.entry, boot_set=outlook.wanted.boot_set)
+    armed = step(pinned.trial, Seen(at=outlook.taken_at, wanted=wanted), ARMED)
+    assert armed.trial.phase is Phase.ARMED
+    assert (armed.todo[0], armed.todo[-1]) == (PinKnownGood(keep.boot_set), BootOnce(wanted.entry))
+
+
+def test_host_updated_before_the_installation_tries_its_new_kernel(tmp_path: Path) -> None:
+    host = updated_before_installation(tmp_path).install_next()
+    host.arm()
+    assert_first_reboot_is_a_trial(host, Trial())
+
+
+def test_host_updated_while_observed_tries_its_new_kernel(tmp_path: Path) -> None:
+    host = updated_while_observed(tmp_path).install_next()
+    observed = host.look()
+    assert not observed.provisional, "an observed host reports all that has changed since its boot"
+    host.arm()
+    assert_first_reboot_is_a_trial(host, step(Trial(), booted_of(observed), Policy()).trial)
+
+
+def test_kernel_that_comes_later_in_that_boot_is_tried(tmp_path: Path) -> None:
+    host = updated_before_installation(tmp_path)
+    host.arm()
+    before = host.look()
+    assert isinstance(before.running, Unknown)
+    host.install_next()
+    assert_first_reboot_is_a_trial(host, step(Trial(), booted_of(before), ARMED).trial)
+
+
+def test_rebuilt_kernel_is_no_way_back(tmp_path: Path) -> None:
+    host = updated_before_installation(tmp_path).install_next()
+    host.install_kernel(OLD, build="#2 SMP")
+    assert isinstance(host.look().running, Unknown)
+
+
+def test_pinned_known_good_is_never_replaced_by_a_provisional_one(tmp_path: Path) -> None:
+    host = node(tmp_path)
+    trial = host.prove()
+    host.remove(f"/lib/firmware/{ICE}")
+    host.install_firmware({ICE: "ice 1.3.36.0"})
+    outlook = host.install_next().look()
+    assert (outlook.running, outlook.provisional) == (trial.running, "")
+
+
+def test_arm_says_that_the_known_good_is_provisional(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    host = updated_before_installation(tmp_path).install_next()
+    host.write("/sys/dev/block/8:2/partition", "2\n")
+    host.write("/etc/grub.d/09_trialboot", "#!/bin/sh\n").chmod(0o755)
+    assert commands.main(["arm"], host.host) == 0
+    said = " ".join(capsys.readouterr().err.split())
+    assert f"the first known-good is provisional: {OLD} runs, but has never booted" in said
+    assert "reboot once" not in said
