@@ -8,6 +8,7 @@ from trialboot.config import Config, Verify
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.trial.aroundreboot import AHEAD
+from trialboot.core.trial.control import awaited_faults
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.values import Decision, Trial, is_cut_off
 from trialboot.core.verify.checkname import CheckName
@@ -112,9 +113,7 @@ def read_baseline(host: Host, config: Config) -> Baseline:
 
 def _failed_cut_off(trial: Trial) -> bool:
     """Return whether this boot is compared with a candidate that never reached the API server."""
-    failures = trial.condemned[-1:] if trial.phase is Phase.CONDEMNED else ()
-    comparisons = (getattr(failure, "comparison", None) for failure in failures)
-    return any(one and CheckName.CLUSTER in one.faults for one in comparisons)
+    return trial.phase is Phase.CONDEMNED and CheckName.CLUSTER in awaited_faults(trial)
 
 
 def verify(

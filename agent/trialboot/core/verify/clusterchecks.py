@@ -5,6 +5,7 @@ trial, or the known-good's boot that follows it. At rest a loss is a note, and t
 longer has its line.
 """
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
@@ -119,7 +120,7 @@ def _node(contract: Contract, view: ClusterView) -> Check:
     if not contract.node_ready:
         return check_of(CheckName.NODE, idle=UNPROMISED)
     why = view.unready or ("" if view.is_of_this_boot else _STALE)
-    lost = Finding(contract.node_ready[0].subject, f"the Node is not Ready, it was before: {why}")
+    lost = Finding(NodeReady().subject, f"the Node is not Ready, it was before: {why}")
     return check_of(CheckName.NODE, [lost] if why else [])
 
 
@@ -134,11 +135,11 @@ def _judge_losses(
 
 
 def _resources(contract: Contract, view: ClusterView, strict: tuple[str, ...]) -> Check:
-    now = dict(view.resources)
+    now = Counter(dict(view.resources))
     losses: list[tuple[Promise, str]] = [
-        (one, f"{now.get(one.name, 0)} of {one.name} are allocatable, {one.amount} before")
+        (one, f"{now[one.name]} of {one.name} are allocatable, {one.amount} before")
         for one in contract.resources
-        if now.get(one.name, 0) < one.amount
+        if now[one.name] < one.amount
     ]
     idle = "" if contract.resources else UNPROMISED
     return check_of(CheckName.RESOURCES, *_judge_losses(losses, strict), idle=idle)
@@ -206,18 +207,18 @@ def _fault(pods: Sequence[NodePod]) -> str:
     """Return what is wrong with the pods of a workload, as the end of a sentence."""
     if not pods:
         return "has no pod on this node, it had before"
-    if is_up(pods[0]):
+    pod, *_ = pods
+    if is_up(pod):
         return "does not stay up, it did before"
-    return f"is not ready, it was before{_cause(pods[0])}"
+    return f"is not ready, it was before{_cause(pod)}"
 
 
 def _cause(pod: NodePod) -> str:
     """Return the kubelet's words on the first container that does not run, after a colon."""
-    down = sorted((one for one in pod.containers if one.trouble), key=lambda one: not one.message)
-    if not down:
-        return ""
-    message = f": {down[0].message}" if down[0].message else ""
-    return f": container {down[0].name}: {down[0].trouble}{message}"
+    for one in pod.containers:
+        if one.trouble:
+            return f": container {one.name}: {one.trouble}{one.message and f': {one.message}'}"
+    return ""
 
 
 def _no_container_starts(
@@ -231,7 +232,8 @@ def _no_container_starts(
         known = [pod for pod in pods if pod.uid in promised.uids and not _lack(pod, view)]
         if known:
             words = f"no container of the pod network starts, {len(known)} of its pods ran before"
-            yield promised, f"{words}: {known[0].name}{_cause(known[0])}"
+            first, *_ = known
+            yield promised, f"{words}: {first.name}{_cause(first)}"
 
 
 def _is_refused(subject: str, contract: Contract, view: ClusterView) -> bool:

@@ -98,7 +98,7 @@ def is_young(pod: NodePod) -> bool:
 def is_looping(pod: NodePod) -> bool:
     """Return whether a container of the pod keeps being restarted."""
     return any(
-        one.restarts >= _LOOP_RESTARTS and (one.age or 0.0) < _LOOP_SECONDS
+        one.restarts >= _LOOP_RESTARTS and one.age is not None and one.age < _LOOP_SECONDS
         for one in pod.containers
         if one.is_lasting
     )

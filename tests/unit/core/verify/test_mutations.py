@@ -66,6 +66,8 @@ LEAST = 1300
 Row = Callable[[], None]
 
 EQUIVALENT: dict[str, str] = {
+    "clusterpromises.cluster_promises: 'the API server has no report of this boot' -> ''": "the "
+    "reason is not shown: the old lines are kept",
     "datapath.roles: ', ' -> ''": "the state is compared with itself and not shown",
     "datapath._uncovered: 0 -> -1 (the 2th)": "a class without pods is bare with neither",
     "routing._bare: replace(one, more=()) if one.more else one -> replace(one, more=())": "the "

@@ -33,6 +33,12 @@ def with_pods(*pods: NodePod) -> Node:
     return node(pods=pods)
 
 
+def joined(first: NodePod, second: NodePod) -> NodePod:
+    """Return the first pod with the container of the second as its sidecar."""
+    sidecar = replace(second.containers[0], name="sidecar")
+    return replace(first, containers=(*first.containers, sidecar))
+
+
 def elsewhere(shows: Node, *reasons: str, **more: object) -> Story:
     return worse(node(), shows, *reasons, elsewhere=True, **more)
 
@@ -84,6 +90,55 @@ STORIES: dict[str, Story] = {
         with_pods(running(CSI, 119, restarts=3), ETCD),
         "daemonset ns/csi does not stay up, it did before",
     ),
+    "one container of a pod is ready between two crashes": elsewhere(
+        with_pods(joined(CSI, running(CSI, 60, restarts=3)), ETCD),
+        "daemonset ns/csi does not stay up, it did before",
+    ),
+    "a container has crashed often, and is down": elsewhere(
+        with_pods(joined(running(CSI, None, 5), CSI), ETCD), CSI_UNREADY
+    ),
+    "one container of a pod has just started": same(
+        node(), *[with_pods(joined(CSI, running(CSI, 29)), ETCD)] * 4, node(), at=100
+    ),
+    "a second pod of a DaemonSet has just started": same(
+        node(), with_pods(CSI, running(CSI, 1), ETCD)
+    ),
+    "a rollout has replaced one of two pods": same(
+        node(),
+        with_pods(unready(CSI), replace(unready(CSI), revision="r2"), ETCD),
+        notes=("daemonset ns/csi is not ready, but its image or template has changed",),
+    ),
+    "a pod is not ready, and another has just started": elsewhere(
+        with_pods(unready(CSI), running(ETCD, 1)), CSI_UNREADY, "static ns/etcd has just started"
+    ),
+    "a pod runs and waits for DNS, and its sidecar for the pod": same(
+        node(),
+        node(pods=(joined(unready(CSI), down(CSI, "PodInitializing")), ETCD), dns_service=NO_DNS),
+        notes=("daemonset ns/csi may wait for the cluster's DNS, which has no ready pod",),
+    ),
+    "a pod is not ready, and the runtime refuses other pods": elsewhere(
+        with_pods(unready(CSI), ETCD, refused(APP)), CSI_UNREADY
+    ),
+    "a container that the runtime once refused runs now": elsewhere(
+        with_pods(
+            replace(unready(CSI), containers=(replace(CSI.containers[0], last_end="StartError"),)),
+            ETCD,
+        ),
+        CSI_UNREADY,
+    ),
+    **{
+        f"the kubelet says {reason}": same(with_pods(APP), with_pods(down(APP, reason)))
+        for reason in ("ErrImageNeverPull", "RegistryUnavailable")
+    },
+    **{
+        f"the kubelet says {reason}": worse(
+            with_pods(APP),
+            with_pods(down(APP, reason)),
+            f"{NONE_STARTS}: container main: {reason}",
+            at=130,
+        )
+        for reason in ("RunContainerError", "ContainerCannotRun")
+    },
     "a pod has recovered from its crashes": same(node(), with_pods(running(CSI, 120, 3), ETCD)),
     "a pod has crashed twice": same(node(), with_pods(running(CSI, 30, 2), ETCD)),
     "an init container has ended, after many attempts": same(
@@ -130,8 +185,10 @@ STORIES: dict[str, Story] = {
         node(),
         with_pods(down(CSI, "CreateContainerConfigError", 'secret "a" not found'), ETCD),
         notes=(
-            "daemonset ns/csi waits for its image or its configuration "
-            "(CreateContainerConfigError)",
+            (
+                "daemonset ns/csi waits for its image or its configuration "
+                "(CreateContainerConfigError)"
+            ),
         ),
     ),
     "the only DNS pod was drained from this node": same(
@@ -281,6 +338,25 @@ def test_what_was_not_read_at_rest_is_not_called_passed() -> None:
 def test_a_young_pod_is_named_while_it_is_awaited() -> None:
     checks = cluster_checks(promise(node()), view(running(CSI, 1), ETCD), on_trial=True)
     assert checks[1].reasons == ("daemonset ns/csi has just started",)
+
+
+def test_only_the_refused_workload_has_a_clear_cause() -> None:
+    checks = cluster_checks(promise(node()), view(refused(CSI), unready(ETCD), APP), on_trial=True)
+    assert checks[1].clear == ("workload: daemonset ns/csi",)
+
+
+def test_only_a_trial_waits_until_the_same_workloads_are_up() -> None:
+    trial, rest = (
+        cluster_checks(promise(node()), HEALTHY, on_trial=on)[1] for on in (True, False)
+    )
+    assert (trial.state, rest.state) == ("daemonset ns/csi, static ns/etcd", "")
+    assert not trial.may_recover
+
+
+def test_pods_in_the_hosts_network_promise_nothing_of_the_pod_network() -> None:
+    learned = promise(with_pods(ETCD))
+    assert not learned.running_pods
+    assert cluster_checks(learned, AWAY, on_trial=True)[1].reasons == ("workloads: no answer",)
 
 
 def test_packets_do_not_wait_for_pods_and_resources() -> None:
