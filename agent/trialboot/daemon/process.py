@@ -323,6 +323,7 @@ class Daemon:
                 armed=runner.mode is Mode.ARMED,
             ),
             transactions=snapshots.runs.journal,
+            last_sound_start=runner.last_sound_start,
             asked=self._fleet.asked,
             is_member=self._fleet.is_member,
             no_permission=no_permission,

@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.config import Mode
+from trialboot.core.bootset import Fingerprint
 from trialboot.core.errors import (
     HostError,
     NotGivenBackError,
@@ -135,6 +136,16 @@ class TrialRunner:
             return f"a package run is under way ({self._snapshots.runs.manager})"
         return requests.why_not(self.decision.trial, event, self._policy)
 
+    def recall(self, fingerprint: Fingerprint, why: str) -> bool:
+        """Pass on that the board recalls a boot set; return whether that changed anything."""
+        before = self.decision.trial
+        if self.knows_what_runs:
+            self.advance(events.Recalled(at=self._host.moment(), fingerprint=fingerprint, why=why))
+        if self.decision.trial == before:
+            return False
+        self._snapshots.request()
+        return True
+
     # --- what a snapshot has found
 
     def learn_boot(self, outlook: Outlook) -> bool:
@@ -151,7 +162,8 @@ class TrialRunner:
             self._snapshots.request()
             return False
         order = drill.read_order(self._host, self.decision.trial)
-        event = booted_of(outlook)
+        ends = store.load_ends(self._host)
+        event = replace(booted_of(outlook), ends=ends.ends if ends else ())
         if order:
             event = replace(event, failed_at=order.failed_at, failed=order.failed)
         self._advance(event)
@@ -183,7 +195,8 @@ class TrialRunner:
                 self.advance(outlook.crowded)
         self._learn_cure(outlook)
         seen = events.Seen(at=outlook.taken_at, wanted=outlook.wanted, once=outlook.once)
-        self.advance(replace(seen, clock_is_right=self._clock.is_right()))
+        is_crowded = outlook.crowded is not None
+        self.advance(replace(seen, clock_is_right=self._clock.is_right(), crowded=is_crowded))
         self._watch_unknown(outlook)
         self._watch_hold(outlook.taken_at)
 

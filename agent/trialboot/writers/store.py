@@ -15,6 +15,7 @@ from trialboot.core.facts import BootId, Unknown
 from trialboot.core.fleet.board import Membership
 from trialboot.core.regex import regex
 from trialboot.core.trial.absence import Absence
+from trialboot.core.trial.bootend import Ends
 from trialboot.core.trial.node import DesiredState, Notice
 from trialboot.core.trial.recalling import only_reports, recalled
 from trialboot.core.trial.values import Decision, Trial
@@ -50,6 +51,8 @@ UNLEARNED: Final = f"{STATE}/unlearned.json"
 """Why the last verification learned no contract: an `Unlearned`. No file: it learned one."""
 REACHED: Final = f"{STATE}/reached.json"
 """The targets that pods have reached on the last sound boot."""
+ENDS: Final = f"{STATE}/ends.json"
+"""How the last boots ended: an `Ends`."""
 COUNTERS: Final = f"{STATE}/counters.json"
 PACKAGES: Final = f"{STATE}/packages.json"
 """The package list whose changes are all in the journal of transactions."""
@@ -125,6 +128,12 @@ def read_decision(host: Host) -> Decision | Unknown | None:
     if isinstance(held, Decision):
         return held
     return records.load_file(host.path(_DECISION), Decision, _DECISION)
+
+
+def load_ends(host: Host) -> Ends | None:
+    """Return how the last boots ended; None without a readable record."""
+    ends = load(host, ENDS, Ends)
+    return ends if isinstance(ends, Ends) else None
 
 
 def load_decision(host: Host) -> Decision:

@@ -5,7 +5,7 @@ from dataclasses import replace
 from trialboot.core.bootset import BootSet
 from trialboot.core.facts import Unknown
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial import drill
+from trialboot.core.trial import drill, guard
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce, Keep, PinKnownGood, Unpin
 from trialboot.core.trial.events import Seen, UnknownForLong
 from trialboot.core.trial.holding import without_ended_hold
@@ -36,9 +36,15 @@ def seen(trial: Trial, event: Seen, policy: Policy) -> Decision:
     trial = without_ended_hold(trial, event.at, clock_is_right=event.clock_is_right)
     if not policy.armed:
         return _given_back(_with_refusal(trial, event), event)
-    if trial.known_good is None or not trial.pinned:
+    first = guard.lowered(trial, event, policy)
+    trial, good = first.trial, first.trial.known_good
+    if good is None or not trial.pinned:
         return Decision(trial=trial)
-    return _with_right_once(_seen_pinned(trial, event, trial.known_good), event, trial.known_good)
+    if ForgetOnce() in first.todo:
+        event = replace(event, once=None)
+    rest = _with_right_once(_seen_pinned(trial, event, good), event, good)
+    todo = (*first.todo, *(action for action in rest.todo if action not in first.todo))
+    return replace(rest, todo=todo) if todo else guard.raised(rest.trial, event)
 
 
 def unknown_for_long(trial: Trial, event: UnknownForLong) -> Decision:

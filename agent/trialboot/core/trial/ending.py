@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from trialboot.core.bootset import BootSet
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial import control, drill
+from trialboot.core.trial import control, drill, guard
 from trialboot.core.trial.actions import (
     Action,
     ForgetOnce,
@@ -25,9 +25,12 @@ from trialboot.core.trial.values import (
     Decision,
     Lack,
     Policy,
+    Probation,
     Refused,
     Trial,
+    default_of,
     first_reason,
+    guard_of,
     is_condemned,
     is_cut_off,
     is_known_good,
@@ -111,7 +114,7 @@ def _judged_trial(trial: Trial, event: Judgement, policy: Policy) -> Decision:
         return Decision(trial=trial)
     match event.verdict.outcome:
         case Outcome.SOUND:
-            return bless(trial, event.at, "has proven itself and is the known-good")
+            return bless(trial, event.at, "has proven itself and is the known-good", policy)
         case Outcome.WORSE:
             return _roll_back(trial, event)
         case Outcome.UNSURE if policy.unsure_rolls_back:
@@ -124,8 +127,8 @@ def _judged_trial(trial: Trial, event: Judgement, policy: Policy) -> Decision:
             return Decision(trial=trial, todo=(tell,))
 
 
-def bless(trial: Trial, at: Timestamp, why: str) -> Decision:
-    """Make the candidate on trial the known-good."""
+def bless(trial: Trial, at: Timestamp, why: str, policy: Policy) -> Decision:
+    """Make the candidate on trial the known-good, and begin its probation."""
     proven = trial.candidate
     if proven is None:
         return Decision(trial=trial)
@@ -134,6 +137,7 @@ def bless(trial: Trial, at: Timestamp, why: str) -> Decision:
         known_good=proven.boot_set,
         pinned=True,
         previous=trial.known_good,
+        probation=Probation(blessed=proven, since=at) if policy.probation_seconds else None,
     )
     words = f"{proven.boot_set.release} {why}"
     trial = with_story(trial, at, f"blessed: {words}")
@@ -243,6 +247,12 @@ def strand(trial: Trial, at: Timestamp, why: str) -> Decision:
 
 def keep_failed(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
     """Drop a pin that was never set. `Keep` runs first, so the boot loader is unchanged."""
+    if guard_of(trial):
+        return guard.not_raised(trial, event)
+    return _unguarded_keep_failed(trial, event, policy)
+
+
+def _unguarded_keep_failed(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
     if is_cut_off(trial):
         return drill.damaged(trial, event.at, event.why)
     if trial.drill:
@@ -323,7 +333,11 @@ def boot_partition_full(trial: Trial, event: BootPartitionFull, policy: Policy) 
     if not policy.armed or trial.phase not in AT_REST or before is None:
         return Decision(trial=trial)
     choices = (trial.candidate, trial.running)
-    needed = [trial.known_good, *(choice.boot_set for choice in choices if choice)]
+    needed = [
+        trial.known_good,
+        default_of(trial),
+        *(choice.boot_set for choice in choices if choice),
+    ]
     if before.fingerprint != event.fingerprint or before in needed:
         return Decision(trial=trial)
     words = f"{before.release}, from before the known-good, is no longer kept: {event.why}"

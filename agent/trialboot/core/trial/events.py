@@ -6,6 +6,7 @@ from trialboot.core.bootset import Fingerprint
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.trial.bootend import BootEnd
 from trialboot.core.trial.values import Choice, Failure
 from trialboot.core.verify.verdict import Verdict
 
@@ -46,6 +47,8 @@ class Booted:
     """When the boot of the drill was made to fail; empty if it was not."""
     failed: BootId | None = None
     """The boot of the drill, once it was made to fail."""
+    ends: tuple[BootEnd, ...] = ()
+    """How the last boots ended, the oldest first."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -58,6 +61,8 @@ class Seen:
     """What the boot loader's one-shot boots; None if there is no one-shot."""
     clock_is_right: bool = True
     """Whether `at` can be trusted to expire a hold: after a boot the clock may be years ahead."""
+    crowded: bool = False
+    """The previous known-good uses space that the next package run needs."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -92,6 +97,15 @@ class Cured:
     fingerprint: Fingerprint
     programs: str
     """`Manifest.seen` of these programs."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Recalled:
+    """The fleet's board withdraws a boot set that this node has accepted."""
+
+    at: Timestamp
+    fingerprint: Fingerprint
+    why: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -203,6 +217,7 @@ Event: TypeAlias = (
     | Judgement
     | KeepFailed
     | Cured
+    | Recalled
     | Retried
     | Allowed
     | Held

@@ -20,8 +20,8 @@ Rollback:
 
 - The boot loader's default is the known-good from the moment a change is seen. If a candidate
   never comes up, the boot loader alone is therefore enough to return to the known-good.
-- Only a candidate on trial is rolled back automatically. Without a change, a bad verdict causes no
-  reboot.
+- Only a candidate on trial, or a known-good that keeps crashing on probation, is rolled back
+  automatically. Without a change, a bad verdict causes no reboot.
 - Every `Reboot` action leads to a kept boot set whose hashes were checked just before. If the
   candidate cannot mount these files, the check at the previous shutdown counts.
 - Missing information leads neither to a blessing nor to a reboot. Exception: an unsure verdict
@@ -52,6 +52,8 @@ In observe mode nothing is pinned, cordoned or rebooted.
 - `booting`: the machine has booted.
 - `arming`: a snapshot shows what the host would boot next.
 - `ending`: a verdict has arrived, or the vault has failed or needs too much space.
+- `probation`: what the end of the last boot means for a new known-good, and a recall.
+- `guard`: how the boot loader is set during a probation.
 - `curing`: a failed boot set accepts the CNI's current programs.
 - `drill`: a drill is requested or called off.
 - `requests`: the operator's other commands.
@@ -62,7 +64,7 @@ from dataclasses import replace
 from types import MappingProxyType
 from typing import Final
 
-from trialboot.core.trial import control, drill, requests
+from trialboot.core.trial import control, drill, probation, requests
 from trialboot.core.trial.actions import Repair, Tell
 from trialboot.core.trial.arming import seen, unknown_for_long
 from trialboot.core.trial.booting import booted
@@ -82,32 +84,42 @@ from trialboot.core.trial.events import (
     Held,
     Judgement,
     KeepFailed,
+    Recalled,
     Released,
     Retried,
     RolledBack,
     Seen,
     UnknownForLong,
 )
-from trialboot.core.trial.values import Decision, Policy, Trial, needs_no_permission, with_story
+from trialboot.core.trial.values import (
+    AT_REST,
+    Decision,
+    Policy,
+    Trial,
+    default_of,
+    is_known_good,
+    needs_no_permission,
+    with_story,
+)
 from trialboot.core.words import Phase
 
 LEGAL: Final[Mapping[tuple[Phase, Phase], str]] = MappingProxyType(
     {
         (Phase.STEADY, Phase.ARMED): "change seen",
-        (Phase.STEADY, Phase.CONDEMNED): "roll-back",
+        (Phase.STEADY, Phase.CONDEMNED): "roll-back, or failed on probation",
         (
             Phase.ARMED,
             Phase.STEADY,
         ): "undone, refused, held, not started, another picked or booted once, or observe",
         (Phase.ARMED, Phase.TRIAL): "candidate booted",
-        (Phase.ARMED, Phase.CONDEMNED): "never came up, or roll-back",
+        (Phase.ARMED, Phase.CONDEMNED): "never came up, roll-back, or failed on probation",
         (Phase.TRIAL, Phase.STEADY): "sound: blessed, left for other work, or observe",
         (Phase.TRIAL, Phase.CONDEMNED): "worse, left unproven, or roll-back",
         (Phase.CONDEMNED, Phase.RECOVERED): "known-good proven, or fault elsewhere",
         (Phase.CONDEMNED, Phase.STRANDED): "known-good fails or is damaged",
         (Phase.CONDEMNED, Phase.STEADY): "bless, or observe",
         (Phase.RECOVERED, Phase.ARMED): "new change",
-        (Phase.RECOVERED, Phase.CONDEMNED): "roll-back",
+        (Phase.RECOVERED, Phase.CONDEMNED): "roll-back, or failed on probation",
         (Phase.RECOVERED, Phase.STEADY): "change undone, retry, bless or observe",
         (Phase.STRANDED, Phase.RECOVERED): "known-good proven",
         (Phase.STRANDED, Phase.STEADY): "retry, bless or observe",
@@ -129,7 +141,7 @@ def step(trial: Trial, event: Event, policy: Policy) -> Decision:
 def _decide(trial: Trial, event: Event, policy: Policy) -> Decision:  # noqa: C901, PLR0911, PLR0912  one case for each event
     match event:
         case Booted():
-            return booted(trial, event, policy)
+            return probation.after_boot(trial, booted(trial, event, policy), event, policy)
         case Seen():
             return seen(trial, event, policy)
         case UnknownForLong():
@@ -144,6 +156,8 @@ def _decide(trial: Trial, event: Event, policy: Policy) -> Decision:  # noqa: C9
             return boot_partition_full(trial, event, policy)
         case Cured():
             return cured(trial, event, policy)
+        case Recalled():
+            return probation.recalled(trial, event, policy)
         case DrillWanted():
             return drill.wanted(trial, event, policy)
         case DrillCalledOff():
@@ -184,12 +198,24 @@ def _checked(before: Trial, decision: Decision) -> Decision:
         alone=alone,
         drill=after.drill if keeps_drill else None,
     )
-    return replace(decision, trial=after)
+    return replace(decision, trial=_with_valid_probation(after))
+
+
+def _with_valid_probation(trial: Trial) -> Trial:
+    """Drop a probation, a guard and a request for a reboot that have lost their subject."""
+    current = trial.probation
+    if current and not (trial.pinned and current.blessed.boot_set == trial.known_good):
+        current = None
+    if current and trial.previous is None:
+        current = replace(current, guard=None)
+    is_elsewhere = trial.running is not None and not is_known_good(trial, trial.running)
+    wants = is_elsewhere and trial.pinned and trial.phase in AT_REST
+    return replace(trial, probation=current, wants_reboot=trial.wants_reboot if wants else "")
 
 
 def _damaged(trial: Trial, event: Damaged, policy: Policy) -> Decision:
     """Repair the known-good in any phase, because every rollback depends on it."""
-    good = trial.known_good
+    good = default_of(trial)
     if not policy.armed or good is None or not trial.pinned or not event.why:
         return Decision(trial=trial)
     words = f"the known-good is damaged, and is being repaired: {event.why[0]}"

@@ -29,7 +29,7 @@ def why_held_back(trial: Trial, outlook: Outlook | None, *, no_permission: str =
     `no_permission` is why the fleet makes an armed candidate wait; empty if it may be tried.
     """
     good = trial.known_good
-    if outlook is None or good is None or not trial.pinned:
+    if outlook is None or good is None or not trial.pinned or _only_returns(trial):
         return ""
     if trial.phase is Phase.ARMED:
         return _why_armed_waits(trial, outlook, no_permission)
@@ -37,6 +37,11 @@ def why_held_back(trial: Trial, outlook: Outlook | None, *, no_permission: str =
     if why or trial.phase is not Phase.CONDEMNED:
         return why
     return "the known-good has to prove itself first" if outlook.changes else ""
+
+
+def _only_returns(trial: Trial) -> bool:
+    """Return whether the node asks for a reboot that tries nothing, and only ends this boot."""
+    return bool(trial.wants_reboot) and trial.phase is not Phase.ARMED
 
 
 def _why_armed_waits(trial: Trial, outlook: Outlook, no_permission: str) -> str:
@@ -68,6 +73,8 @@ def _why_not_again(trial: Trial, wanted: BootSet) -> str:
     failed = next((c for c in trial.condemned if c.fingerprint == wanted.fingerprint), None)
     if failed is None:
         return ""
+    if failed.recalled:
+        return f"{wanted.release} is recalled and is not booted again"
     if failed.is_shared or failed.control is Control.DOUBTED:
         return f"{wanted.release} is not proven here, and is not booted again by itself"
     return f"{wanted.release} has failed here and is not booted again"
@@ -79,6 +86,8 @@ def boots_another(
     """Return whether the next boot loads a different boot set than this one; None if not known."""
     if outlook is None:
         return None
+    if trial.wants_reboot:
+        return True
     if trial.report_only and outlook.next_entry == KNOWN_GOOD:
         # Only the lost record named the known-good, so the answer is known only if it runs now.
         running = outlook.running

@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from trialboot.core.bootset import BootSet
 from trialboot.core.timestamp import Timestamp
+from trialboot.core.trial.actions import ForgetOnce
 from trialboot.core.trial.drill import CUT_OFF, why_no_drill, why_not_call_off
 from trialboot.core.trial.ending import bless, condemn, going_back, pin_actions, recovered
 from trialboot.core.trial.events import (
@@ -30,10 +31,11 @@ from trialboot.core.trial.values import (
     Hold,
     Policy,
     Trial,
-    is_condemned,
+    guard_of,
     is_cut_off,
     is_known_good,
     tell_cluster,
+    way_back,
     with_story,
     without_candidate,
 )
@@ -70,9 +72,10 @@ def _why_not_this_boot(trial: Trial, event: RolledBack | Blessed) -> str:
 
 
 def retried(trial: Trial, event: Retried) -> Decision:
-    """Forgive all failed boot sets, and withdraw the failures reported to the fleet."""
+    """Forgive all failed boot sets and crashes, and withdraw what was reported to the fleet."""
     waits = trial.phase in {Phase.RECOVERED, Phase.STRANDED}
-    trial = replace(trial, forgiven_at=event.at)
+    probation = trial.probation and replace(trial.probation, crashes=0, abrupt_ends=0, cause="")
+    trial = replace(trial, forgiven_at=event.at, probation=probation)
     if not (waits or trial.condemned or trial.report_only or trial.loses_once):
         return Decision(trial=trial)
     if waits:
@@ -157,8 +160,7 @@ def _target(trial: Trial) -> BootSet | None:
     runs_known_good = trial.running is not None and is_known_good(trial, trial.running)
     if trial.phase not in AT_REST or not trial.pinned or not runs_known_good:
         return None
-    before = trial.previous
-    return None if before is None or is_condemned(trial, before) else before
+    return way_back(trial)
 
 
 def _why_no_way_back(trial: Trial) -> str:
@@ -188,7 +190,7 @@ def blessed(trial: Trial, event: Blessed, policy: Policy) -> Decision:
         return Decision(trial=trial)
     words = f"is the known-good by the operator's decision: {event.why}"
     if trial.phase is Phase.TRIAL:
-        return bless(trial, event.at, words)
+        return bless(trial, event.at, words, policy)
     if is_known_good(trial, running) and trial.phase not in AT_REST:
         return recovered(trial, event.at, running.boot_set, words)
     return _replaced(trial, event.at, running, words)
@@ -202,6 +204,7 @@ def _replaced(trial: Trial, at: Timestamp, running: Choice, words: str) -> Decis
     """Bless the running boot set without a trial, after it was picked or booted by hand."""
     fingerprint, release = running.boot_set.fingerprint, running.boot_set.release
     before = trial.previous if is_known_good(trial, running) else trial.known_good
+    forget = (ForgetOnce(),) if guard_of(trial) else ()
     trial = replace(
         without_candidate(trial),
         known_good=running.boot_set,
@@ -211,4 +214,4 @@ def _replaced(trial: Trial, at: Timestamp, running: Choice, words: str) -> Decis
     )
     trial = with_story(trial, at, f"blessed: {release} {words}")
     tell = tell_cluster(trial, at, "BootProven", f"{release} {words}")
-    return Decision(trial=trial, todo=(*pin_actions(running), tell))
+    return Decision(trial=trial, todo=(*pin_actions(running), *forget, tell))

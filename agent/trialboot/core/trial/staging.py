@@ -8,7 +8,7 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.menu import KEXEC, Menu, MenuEntry, next_entry, without_once
 from trialboot.core.trial.standstill import why_not_known_good
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.values import Trial, default_of, guard_of
 from trialboot.core.words import Phase
 
 
@@ -44,10 +44,11 @@ def candidate_to_start(now: Shutdown) -> MenuEntry | Unknown:
     if now.menu.carrier is None or now.menu.carrier.kind != KEXEC:
         return Unknown("one-shots are not taken from kexec here")
     trial = now.trial
-    if trial.phase is not Phase.ARMED or trial.candidate is None or not trial.pinned:
+    ours = trial.candidate if trial.phase is Phase.ARMED else guard_of(trial)
+    if ours is None or not trial.pinned:
         return Unknown("no candidate is armed")
-    why = why_not_known_good(without_once(now.menu), now.boot_next, trial.known_good)
-    return Unknown(why) if why else _next_if_armed(now.menu, trial.candidate.entry)
+    why = why_not_known_good(without_once(now.menu), now.boot_next, default_of(trial))
+    return Unknown(why) if why else _next_if_armed(now.menu, ours.entry)
 
 
 def _against_host(now: Shutdown) -> str:

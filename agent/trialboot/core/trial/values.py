@@ -35,6 +35,8 @@ class Policy:
     unsure_rolls_back: bool = False
     cordon_at_rest: bool = False
     """A worse verdict cordons the node even when no trial runs. It never causes a reboot then."""
+    probation_seconds: float = 0.0
+    """For how long after its blessing crashes can still fail a boot set."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -64,7 +66,7 @@ class Comparison:
 class Condemned:
     """A boot set that failed its trial. It is not tried again until it changes or «retry»."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"comparison"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"comparison", "recalled"})
 
     fingerprint: Fingerprint
     release: str
@@ -79,6 +81,8 @@ class Condemned:
     """
     comparison: Comparison | None = None
     """None if the failure counts against the change."""
+    recalled: bool = False
+    """The fleet's board has withdrawn it; it has not failed on this node."""
 
     @property
     def control(self) -> Control | None:
@@ -133,6 +137,25 @@ class Hold:
     why: str
     until: Timestamp = NEVER
     """When it expires; empty if it never does."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Probation:
+    """The days after a blessing, in which crashes can still fail the known-good."""
+
+    blessed: Choice
+    since: Timestamp
+    guard: EntryId | None = None
+    """The host's entry that a one-shot boots, while the default is the previous known-good."""
+    crashes: int = 0
+    """Its ends with proof of a panic, or of a reset by the watchdog."""
+    abrupt_ends: int = 0
+    """All its ends without a shutdown, including `crashes`."""
+    cause: str = ""
+    """What the last crash showed, in one line."""
+    usual_crashes: int = 0
+    usual_abrupt_ends: int = 0
+    """The same two counts, for the same length of time before the blessing."""
 
 
 class Failure(Word):
@@ -193,10 +216,12 @@ class Moment:
 class Trial:
     """The stored state of a trial, and of the boot sets before it."""
 
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"probation", "wants_reboot"})
+
     phase: Phase = Phase.STEADY
     known_good: BootSet | None = None
     pinned: bool = False
-    """The known-good is in the vault and is the boot loader's default."""
+    """The known-good is in the vault, and the boot loader boots it (see `default_of`)."""
     previous: BootSet | None = None
     """The known-good before this one; it is still in the vault."""
     cordon: bool = False
@@ -240,6 +265,9 @@ class Trial:
     """Evidence from this boot that the boot loader reads another menu; empty without any."""
     lack: Lack | None = None
     """The last candidate that did not fit in the vault; None once a candidate is armed."""
+    probation: Probation | None = None
+    wants_reboot: str = ""
+    """Why this boot asks for a reboot into the known-good, which it never causes; or empty."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -266,14 +294,38 @@ def is_condemned(trial: Trial, boot_set: BootSet) -> bool:
     return any(c.fingerprint == boot_set.fingerprint for c in trial.condemned)
 
 
+def way_back(trial: Trial) -> BootSet | None:
+    """Return the previous known-good, unless it has failed."""
+    before = trial.previous
+    return None if before is None or is_condemned(trial, before) else before
+
+
+def runs_previous(trial: Trial) -> bool:
+    """Return whether the running boot set is the previous known-good."""
+    return trial.running is not None and trial.running.boot_set == trial.previous
+
+
+def guard_of(trial: Trial) -> Choice | None:
+    """Return the one-shot that boots a known-good on probation; None if the default boots it."""
+    probation = trial.probation
+    if probation is None or probation.guard is None or not trial.pinned:
+        return None
+    return Choice(entry=probation.guard, boot_set=probation.blessed.boot_set)
+
+
+def default_of(trial: Trial) -> BootSet | None:
+    """Return the boot set in our menu entry: the known-good, or under a guard the previous one."""
+    return trial.previous if guard_of(trial) else trial.known_good
+
+
 def is_same_choice(one: Choice, other: Choice) -> bool:
     """Return whether entry or boot set are the same: a package run may change an entry's files."""
     return one.entry == other.entry or one.boot_set.fingerprint == other.boot_set.fingerprint
 
 
 def is_ours(trial: Trial, once: Choice) -> bool:
-    """Return whether a one-shot boots the armed candidate, or the one that it replaced."""
-    armed = (trial.candidate, trial.replaced) if trial.phase is Phase.ARMED else ()
+    """Return whether a one-shot boots the candidate or the one it replaced, or is the guard."""
+    armed = (trial.candidate, trial.replaced) if trial.phase is Phase.ARMED else (guard_of(trial),)
     return any(choice is not None and is_same_choice(once, choice) for choice in armed)
 
 
@@ -333,6 +385,8 @@ NODE_STATES: Final[Mapping[str, tuple[bool, str, str]]] = MappingProxyType(
         "Booted": (False, "Unknown", ""),
         "TrialRunning": (True, "Unknown", "Normal"),
         "Drilled": (True, "Unknown", "Normal"),
+        "Crashed": (False, "Unknown", "Warning"),
+        "Recalled": (False, "Unknown", "Warning"),
         "TrialUnsure": (True, "Unknown", "Warning"),
         "TrialFailed": (True, "False", "Warning"),
         "KnownGoodDamaged": (True, "False", "Warning"),

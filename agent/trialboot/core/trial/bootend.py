@@ -1,0 +1,155 @@
+"""Decides how each boot ended, from the evidence that the boot after it finds."""
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.dataclass import dataclass
+from trialboot.core.facts import BootId
+from trialboot.core.language import Word
+from trialboot.core.timestamp import Timestamp
+
+MAX_ENDS: Final = 48
+MAX_DUMPS: Final = 256
+
+
+class Ending(Word):
+    """How a boot ended. They are written to disk by these names: never rename one."""
+
+    ORDERLY = "orderly"
+    PANIC = "panic"
+    WATCHDOG = "watchdog"
+    UNKNOWN = "unknown"
+    """No shutdown and no evidence: a power cut, a reset, or a crash that left no trace."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BootEnd:
+    """The end of one boot."""
+
+    boot: BootId
+    """Empty for a boot that ended before it could leave its id."""
+    found_in: BootId
+    at: Timestamp
+    """When the end was found, which is early in a later boot."""
+    release: str
+    how: Ending
+    lines: tuple[str, ...] = ()
+    """The first lines of the panic."""
+    on_purpose: bool = False
+    """A drill caused it."""
+
+    @property
+    def is_abrupt(self) -> bool:
+        """Whether the boot ended without a shutdown, and not for a drill."""
+        return self.how is not Ending.ORDERLY and not self.on_purpose
+
+    @property
+    def is_crash(self) -> bool:
+        """Whether there is proof that the boot crashed."""
+        return self.is_abrupt and self.how is not Ending.UNKNOWN
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Crashes:
+    """How often one kernel has crashed on this host."""
+
+    release: str
+    count: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Ends:
+    """The record of how the last boots ended."""
+
+    boot: BootId
+    """The boot that has read the evidence last."""
+    ends: tuple[BootEnd, ...] = ()
+    """The oldest first."""
+    dumps: tuple[str, ...] = ()
+    """The identities of the dumps that are accounted for."""
+    crashes: tuple[Crashes, ...] = ()
+    """The proven crashes by kernel release, including those that `ends` no longer has."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class EndedBoot:
+    """What a boot has left about itself."""
+
+    boot: BootId
+    release: str
+    shut_down: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Dump:
+    """A kernel log that pstore or kdump has saved at a crash."""
+
+    identity: str
+    release: str
+    """The kernel that wrote it; empty if the log does not say."""
+    lines: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Evidence:
+    """What a boot finds about the boots before it."""
+
+    boots: tuple[EndedBoot, ...] = ()
+    """The oldest first."""
+    dumps: tuple[Dump, ...] = ()
+    """All dumps on this host, the oldest first."""
+    by_watchdog: bool = False
+    """A watchdog reports that it caused the last reset."""
+    after_drill: bool = False
+
+
+def with_evidence(before: Ends | None, found: Evidence, boot: BootId, at: Timestamp) -> Ends:
+    """Add the boots that have ended to the record. Dumps older than the record count for none."""
+    known = before or Ends(boot=boot, dumps=tuple(dump.identity for dump in found.dumps))
+    recorded = {end.boot for end in known.ends}
+    new = [
+        BootEnd(
+            boot=ended.boot,
+            found_in=boot,
+            at=at,
+            release=ended.release,
+            how=Ending.ORDERLY if ended.shut_down else Ending.UNKNOWN,
+        )
+        for ended in found.boots
+        if ended.boot not in recorded
+    ]
+    dumps = [dump for dump in found.dumps if dump.identity not in known.dumps]
+    if dumps:
+        new = _with_panic(new, dumps, boot, at)
+    elif found.by_watchdog and new and new[-1].how is Ending.UNKNOWN:
+        new[-1] = replace(new[-1], how=Ending.WATCHDOG)
+    new = [replace(end, on_purpose=found.after_drill) for end in new]
+    crashes = Counter({each.release: each.count for each in known.crashes})
+    crashes.update(end.release for end in new if end.is_crash)
+    return Ends(
+        boot=boot,
+        ends=(*known.ends, *new)[-MAX_ENDS:],
+        dumps=(*known.dumps, *(dump.identity for dump in dumps))[-MAX_DUMPS:],
+        crashes=tuple(Crashes(release=r, count=n) for r, n in crashes.items())[-MAX_ENDS:],
+    )
+
+
+def _with_panic(
+    ends: Sequence[BootEnd], dumps: Sequence[Dump], boot: BootId, at: Timestamp
+) -> list[BootEnd]:
+    """Lay new dumps to the last abrupt end of their kernel, or to a boot that left no id.
+
+    They count as one panic, because pstore splits a log, and kdump may save it a second time.
+    """
+    release = next((dump.release for dump in reversed(dumps) if dump.release), "")
+    lines = max((dump.lines for dump in reversed(dumps)), key=len)
+    for end in reversed(ends):
+        if end.how is Ending.UNKNOWN and release in {"", end.release}:
+            panic = replace(end, how=Ending.PANIC, lines=lines)
+            return [panic if each is end else each for each in ends]
+    early = BootEnd(
+        boot=BootId(""), found_in=boot, at=at, release=release, how=Ending.PANIC, lines=lines
+    )
+    return [*ends, early]

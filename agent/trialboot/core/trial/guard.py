@@ -1,0 +1,100 @@
+"""Decides when the boot loader guards a known-good on probation, and when the probation ends.
+
+Under the guard the default is the previous known-good, and a one-shot for the host's own entry
+boots the new one. Each boot that comes up sets the one-shot again. So a power cut leads to the new
+boot set, and a crash before any of our programs starts leads to the previous one.
+"""
+
+from dataclasses import replace
+
+from trialboot.core.bootset import BootSet
+from trialboot.core.timestamp import Timestamp, seconds_since
+from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce, PinKnownGood
+from trialboot.core.trial.events import KeepFailed, Seen
+from trialboot.core.trial.values import (
+    Choice,
+    Decision,
+    Policy,
+    Probation,
+    Trial,
+    guard_of,
+    is_known_good,
+    obstacles_to,
+    runs_previous,
+    way_back,
+    with_story,
+)
+from trialboot.core.words import KNOWN_GOOD, Phase
+
+
+def why_no_guard(trial: Trial, event: Seen, good: BootSet) -> str:
+    """Return why no one-shot can boot the known-good now; empty if one can."""
+    wanted, once = event.wanted, event.once
+    if not isinstance(wanted, Choice) or wanted.boot_set != good or wanted.entry == KNOWN_GOOD:
+        return "the host's own entry does not boot it"
+    if isinstance(once, Choice) and once.entry != wanted.entry:
+        return f"«{once.entry}» is to boot once"
+    if trial.drill or trial.phase is not Phase.STEADY:
+        return "a drill or a trial needs the one-shot"
+    if event.crowded:
+        return "the boot partition is too full"
+    return next(iter(obstacles_to(trial, wanted)), "")
+
+
+def lowered(trial: Trial, event: Seen, policy: Policy) -> Decision:
+    """End a guard that cannot stay, and a probation whose time is over."""
+    probation, guard = trial.probation, guard_of(trial)
+    if probation is None or trial.running is None:
+        return Decision(trial=trial)
+    good = probation.blessed.boot_set
+    is_over = _is_over(trial, probation, event, policy, trial.running)
+    why = "its probation is over" if is_over else why_no_guard(trial, event, good)
+    todo: tuple[Action, ...] = ()
+    if guard and why:
+        once = event.once
+        is_foreign = isinstance(once, Choice) and once.entry != guard.entry
+        forget = () if is_foreign else (ForgetOnce(),)
+        if runs_previous(trial):  # the new boot set may no longer come up
+            return Decision(trial=without_blessing(trial, event.at, why), todo=forget)
+        todo = (PinKnownGood(good), *forget)
+        trial = replace(trial, probation=replace(probation, guard=None))
+    if is_over:
+        words = f"the probation of {good.release} is over"
+        trial = with_story(replace(trial, probation=None), event.at, words)
+    return Decision(trial=trial, todo=todo)
+
+
+def _is_over(
+    trial: Trial, probation: Probation, event: Seen, policy: Policy, runs: Choice
+) -> bool:
+    if not policy.probation_seconds:
+        return True
+    has_passed = seconds_since(probation.since, event.at) >= policy.probation_seconds
+    return has_passed and event.clock_is_right and is_known_good(trial, runs)
+
+
+def raised(trial: Trial, event: Seen) -> Decision:
+    """Set the guard, or only its one-shot if a boot has consumed that."""
+    probation, earlier, wanted = trial.probation, way_back(trial), event.wanted
+    if not (probation and earlier and trial.running and isinstance(wanted, Choice)):
+        return Decision(trial=trial)
+    if event.once is not None or why_no_guard(trial, event, probation.blessed.boot_set):
+        return Decision(trial=trial)
+    # The one-shot first: after a power cut in between, the known-good still boots.
+    pin = () if probation.guard else (PinKnownGood(earlier),)
+    trial = replace(trial, probation=replace(probation, guard=wanted.entry))
+    return Decision(trial=trial, todo=(BootOnce(wanted.entry), *pin))
+
+
+def not_raised(trial: Trial, event: KeepFailed) -> Decision:
+    """Give up a previous known-good that is too damaged to become the default."""
+    words = f"the boot set from before the known-good is no longer kept: {event.why}"
+    trial = with_story(replace(trial, previous=None), event.at, words)
+    return Decision(trial=trial, todo=(ForgetOnce(),))
+
+
+def without_blessing(trial: Trial, at: Timestamp, why: str) -> Trial:
+    """Let the previous known-good, which runs and is the default, stay. Nothing has failed."""
+    words = f"the boot set that runs is the known-good again; the change needs a new trial: {why}"
+    trial = replace(trial, known_good=trial.previous, previous=None, probation=None)
+    return with_story(trial, at, words)
