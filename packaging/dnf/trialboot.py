@@ -38,6 +38,16 @@ class Trialboot(dnf.Plugin):
         super().__init__(base, cli)
         self._running = False
 
+    def resolved(self):
+        """Uncover the packages' firmware before dnf tests the transaction.
+
+        rpm finds no free space on a read-only mount, and the test precedes `pre_transaction`.
+        """
+        with suppress(Exception):
+            conf = self.base.conf
+            if conf.installroot == "/" and not conf.downloadonly and len(self.base.transaction):
+                run([HOOK, "uncover"], stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+
     def pre_transaction(self):
         """Leave a note with the plan before the first package is touched."""
         with suppress(Exception):

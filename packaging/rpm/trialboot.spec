@@ -33,8 +33,10 @@ Requires:       python3-pyroute2 >= 0.6.4
 Requires:       python3-pyyaml >= 5.4.1
 Requires:       python3-systemd >= 234
 Requires:       systemd >= 249
-# Older actions plugins do not know «mode», so our file would make every run of dnf5 fail.
-Conflicts:      libdnf5-plugin-actions < 5.2.6.2
+# Without it dnf5 calls no hook, and cannot install firmware while the kept firmware is mounted.
+Requires:       (libdnf5-plugin-actions if libdnf5)
+# Older actions plugins do not know «goal_resolved», so our file would make every run of dnf5 fail.
+Conflicts:      libdnf5-plugin-actions < 5.2.10
 
 %description
 A new kernel, firmware, initrd or command line may cost a cluster node its

@@ -36,6 +36,7 @@ _DOCUMENTS: Final = "/usr/local/share/doc/trialboot"
 _APT: Final = "/etc/apt/apt.conf.d"
 _DPKG: Final = "/etc/dpkg/dpkg.cfg.d"
 _DNF5: Final = "/etc/dnf/libdnf5-plugins/actions.d"
+_NEEDRESTART: Final = "/etc/needrestart/conf.d"
 _DRACUT: Final = "/usr/lib/dracut/modules.d"
 _INITRAMFS_TOOLS: Final = "/etc/initramfs-tools"
 _BASH: Final = "/usr/local/share/bash-completion/completions"
@@ -74,6 +75,7 @@ PLACES: Final = (
     Placement("packaging/grub", "09_trialboot", "/etc/grub.d", needs="/etc/grub.d"),
     Placement("packaging/grub", "trialboot.cfg", "/etc/default/grub.d", needs="/etc/grub.d"),
     Placement("packaging/motd", "*", "/etc/update-motd.d", needs="/etc/update-motd.d"),
+    Placement("packaging/needrestart", "*", _NEEDRESTART, needs=_NEEDRESTART),
     Placement("packaging/completion/bash", "*", _BASH, needs="/usr/share/bash-completion"),
     Placement("packaging/completion/fish", "*", _FISH, needs="/usr/share/fish"),
     Placement("packaging/completion/zsh", "*", _ZSH, needs="/usr/share/zsh"),
@@ -96,15 +98,15 @@ CHECK_FOLDERS: Final = (
 )
 """Folders that are created empty, for the operator's own checks and notifiers."""
 
-_JSON_MODE_SINCE: Final = (5, 2, 6, 2)
+_OUR_ACTIONS_SINCE: Final = (5, 2, 10)
 
 
-def has_json_mode(version: str) -> bool:
-    """Return whether this version of dnf5's actions plugin knows the option `mode`.
+def knows_our_actions(version: str) -> bool:
+    """Return whether this version of dnf5's actions plugin knows all words of our file.
 
-    With an older version, that option makes every run of dnf5 fail.
+    With an older version, `goal_resolved` makes every run of dnf5 fail.
     """
-    return tuple(int(part) for part in version.split(".") if part.isdecimal()) >= _JSON_MODE_SINCE
+    return tuple(int(part) for part in version.split(".") if part.isdecimal()) >= _OUR_ACTIONS_SINCE
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

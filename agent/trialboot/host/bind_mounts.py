@@ -1,13 +1,15 @@
 """Returns the folders of the packages' own firmware and modules, even if kept trees cover them.
 
 On a known-good boot the second initrd (packaging/initramfs) mounts the kept trees over the
-packages' trees, and mounts the packages' trees at `/run/trialboot`, until a package manager
-starts.
+packages' trees, mounts the packages' trees at `/run/trialboot`, and leaves a flag. A package
+manager's hook unmounts the kept trees, but only in its own mount namespace.
 """
 
 from typing import Final
 
+from trialboot.core.facts import Unknown
 from trialboot.host.door import Host
+from trialboot.host.mounts import mounts_of
 
 FIRMWARE: Final = "/lib/firmware"
 MODULES: Final = "/lib/modules"
@@ -36,5 +38,9 @@ def left_uncovered(host: Host) -> tuple[str, ...]:
 
 
 def _packaged(host: Host, kind: str, usual: str) -> str:
-    covered = host.exists(f"{_STATE}/kept-{kind}-mounted")
+    if not host.exists(f"{_STATE}/kept-{kind}-mounted"):
+        return usual
+    mounts, places = mounts_of(host), (f"{usual}/", f"/usr{usual}/")
+    # Once uncovered, the folder may be deleted and made again, which the other mount would miss.
+    covered = isinstance(mounts, Unknown) or any(f"{m.place}/".startswith(places) for m in mounts)
     return f"{_STATE}/packaged-{kind}" if covered else usual

@@ -20,7 +20,7 @@ from trialboot.core.installation import (
     Placement,
     both,
     format_list,
-    has_json_mode,
+    knows_our_actions,
     parse_list,
     plan,
 )
@@ -100,13 +100,13 @@ def _places(host: Host) -> Iterator[Placement]:
     """Yield the placements for which this host has the program that reads them."""
     for place in PLACES:
         is_dnf5 = "dnf5" in place.needs
-        if (not place.needs or host.exists(place.needs)) and (not is_dnf5 or _has_json_mode(host)):
+        if (not place.needs or host.exists(place.needs)) and (not is_dnf5 or _knows_our_actions(host)):
             yield place
 
 
-def _has_json_mode(host: Host) -> bool:
+def _knows_our_actions(host: Host) -> bool:
     try:
-        return has_json_mode(host.run(_DNF5_VERSION))
+        return knows_our_actions(host.run(_DNF5_VERSION))
     except HostError:  # not known: package runs are seen by inotify as well
         return False
 

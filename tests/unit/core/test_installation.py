@@ -8,7 +8,7 @@ from trialboot.core.installation import (
     Digests,
     both,
     format_list,
-    has_json_mode,
+    knows_our_actions,
     parse_list,
     plan,
 )
@@ -80,7 +80,7 @@ def test_a_damaged_list_is_not_known() -> None:
 
 
 def test_an_older_dnf5_gets_no_file_that_would_stop_it() -> None:
-    assert [has_json_mode(v) for v in ("5.2.6.2", "5.3.0.0", "5.2.6.1", "5.2.6", "")] == [
+    assert [knows_our_actions(v) for v in ("5.2.10.0", "5.3.0.0", "5.2.9.0", "5.2.6.2", "")] == [
         *(True, True),
         *(False, False, False),
     ]

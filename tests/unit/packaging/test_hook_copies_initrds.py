@@ -67,6 +67,13 @@ def test_the_run_keeps_as_much_room_as_the_copy_takes(
     assert place.is_own() is is_own
 
 
+def test_only_the_copy_is_synced_not_all_file_systems(place: Place, tmp_path: Path) -> None:
+    place.dracut.touch()
+    write_program(place.bin / "sync", f'echo "$1" >>{tmp_path}/said')
+    place.run("dpkg-begin")
+    assert set((tmp_path / "said").read_text().split()) == {"-d"}
+
+
 def test_what_is_not_copied_onto_the_disk_stays_as_it_is(place: Place) -> None:
     place.dracut.touch()
     for name in ("cp", "sync", "mv"):

@@ -188,25 +188,26 @@ def test_kept_trees_are_uncovered_before_anything_is_unpacked(
     flag: Path = getattr(place, kind)
     flag.touch()
     place.run(event, CONFIGURATION + ACT)
-    place.run(event, CONFIGURATION + ACT)
     begins = event.endswith("begin")
-    assert flag.exists() is not begins
+    assert flag.exists(), "other mount namespaces are still covered"
     told = said.read_text() if said.exists() else ""
     places = ("firmware", "modules/6.1", "modules")
     assert told == ("".join(f"-l /usr/lib/{p}\n" for p in places) if begins else "")
-    assert len(place.names()) == 2
+    assert len(place.names()) == 1
 
 
-@pytest.mark.parametrize("gone", ["spool", "locked"])
+@pytest.mark.parametrize("gone", ["spool", "locked", "event"])
 def test_it_is_uncovered_even_where_no_note_is_left(
     place: Place, tmp_path: Path, gone: str
 ) -> None:
-    (place.bin / "umount").symlink_to("/bin/true")
+    write_program(place.bin / "umount", f'echo "$@" >>{tmp_path}/said')
     place.flag.touch()
     if gone == "spool":
         place.spool.rename(tmp_path / "moved")
-    place.run("dpkg-begin", env={"DPKG_FRONTEND_LOCKED": "true"} if gone == "locked" else {})
-    assert not place.flag.exists()
+    event = "uncover" if gone == "event" else "dpkg-begin"
+    place.run(event, env={"DPKG_FRONTEND_LOCKED": "true"} if gone == "locked" else {})
+    assert "-l /usr/lib/firmware\n" in (tmp_path / "said").read_text()
+    assert not list(tmp_path.glob("*/*.ev"))
 
 
 # --- who called ---------------------------------------------------------------------------------

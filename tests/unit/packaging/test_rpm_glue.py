@@ -70,6 +70,7 @@ def test_the_actions_use_no_option_newer_than_the_oldest_plugin() -> None:
     lines = (ROOT / "packaging/dnf/trialboot.actions").read_text().splitlines()
     actions = [line.split(":", 4) for line in lines if not line.startswith("#")]
     assert [[callback, command] for callback, *_, command in actions] == [
+        ["goal_resolved", f"{OURS}/package-hook uncover"],
         ["pre_transaction", f"{OURS}/dnf5-hook begin"],
         ["post_transaction", f"{OURS}/dnf5-hook end"],
     ]
@@ -210,10 +211,11 @@ Item = collections.namedtuple("Item", "action_name name epoch version release ar
 class Base: pass
 base = Base()
 base.conf = Base()
-base.conf.installroot = {root!r}
+base.conf.installroot, base.conf.downloadonly = {root!r}, False
 base.transaction = [Item(*words) for words in {items!r}]
 plugin = trialboot.Trialboot(base, None)
 print("begun")
+plugin.resolved()
 plugin.pre_transaction()
 if {ends!r}:
     plugin.transaction()
@@ -249,6 +251,19 @@ def test_the_plugin_is_written_for_old_pythons_and_needs_nothing_but_dnf() -> No
     assert named | taken == {
         *("atexit", "os", "subprocess", "tempfile", "dnf", "contextlib", "pathlib")
     }
+
+
+@pytest.mark.parametrize(
+    ("root", "items", "first"), [("/", PLAN, ["uncover"]), ("/image", PLAN, []), ("/", [], [])]
+)
+def test_dnf4_uncovers_the_firmware_before_it_tests_a_transaction(
+    place: Place, root: str, items: list[_Item], first: list[str]
+) -> None:
+    calls = place.folder / "calls"
+    calls.touch()
+    write_program(place.folder / "package-hook", f'echo "$1" >>{calls}')
+    _dnf4(place, items, root=root)
+    assert calls.read_text().split()[:1] == first
 
 
 def test_dnf4_tells_its_plan_and_its_end(place: Place) -> None:

@@ -1,0 +1,19 @@
+"""needrestart restarts the daemon after a package run, but no worker."""
+
+from tests.unit.packaging.scripts import ROOT, run
+
+SPARED = r"""
+our %nrconf = (override_rc => {qr(^dbus) => 0});
+do(shift) // die $@;
+for my $unit (@ARGV) {
+    print "$unit\n" if grep { $unit =~ /$_/ && !$nrconf{override_rc}{$_} } keys %{$nrconf{override_rc}};
+}
+"""
+
+
+def test_all_workers_are_spared_and_the_defaults_stay() -> None:
+    units = {path.name for path in (ROOT / "systemd").glob("*.service")} | {"dbus.service"}
+    settings = ROOT / "packaging/needrestart/trialboot.conf"
+    code, spared, complaint = run("perl", "-e", SPARED, settings, *units)
+    assert (code, complaint) == (0, "")
+    assert units - set(spared.split()) == {"trialbootd.service"}
