@@ -197,10 +197,11 @@ def check_kubelet_file(host: Host, path: PurePosixPath, *, by_root_alone: bool =
 
 
 def _microk8s_group(host: Host) -> tuple[int, ...]:
-    """Return the group id of `microk8s` as a tuple; empty if this host has no such group."""
+    """Return the ids of the groups of classic and of strictly confined MicroK8s on this host."""
     try:
         rows = [row.split(":") for row in host.read_text("/etc/group").splitlines()]
     except HostError:
         return ()
-    numbers = [number for row in rows if row[0] == "microk8s" for number in row[2:3]]
+    names = {"microk8s", "snap_microk8s"}
+    numbers = [number for row in rows if row[0] in names for number in row[2:3]]
     return tuple(int(number) for number in numbers if number.isdecimal())

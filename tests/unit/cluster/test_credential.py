@@ -94,7 +94,10 @@ def microk8s(bare: Host) -> Host:
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file to a group")
-def test_the_group_of_microk8s_may_write_its_credentials(microk8s: Host) -> None:
+@pytest.mark.parametrize("group", ["microk8s", "snap_microk8s"])
+def test_the_group_of_microk8s_may_write_its_credentials(microk8s: Host, group: str) -> None:
+    groups = microk8s.path("/etc/group")
+    groups.write_text(groups.read_text().replace("microk8s", group))
     found = find_kubeconfig(microk8s)
     assert found == PurePosixPath("/var/snap/microk8s/current/credentials/kubelet.config")
 
