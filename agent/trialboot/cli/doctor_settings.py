@@ -22,6 +22,11 @@ from trialboot.writers import dropins
 from trialboot.writers.dropins import DROP_INS, DoctorSetting
 
 _TRIAL: Final = "is a change: armed, the next boot is a trial"
+_DRACUT: Final = "/usr/bin/dracut"
+_LOST_ROOT: Final = (
+    "dracut ignores panic= when it cannot find the root, and waits: «--set watchdog-in-initrd» "
+    "ends that, or «rd.timeout=180 rd.shell=0 rd.emergency=reboot» if no password is typed at boot"
+)
 _IN_FORCE: Final[Mapping[DoctorSetting, str]] = {
     DoctorSetting.PANIC: f"a changed command line {_TRIAL}",
     DoctorSetting.WATCHDOG: (
@@ -41,6 +46,8 @@ def write(host: Host, setting: DoctorSetting) -> int:
     match setting:
         case DoctorSetting.PANIC:
             grub = _grub(host)
+            if host.exists(_DRACUT):
+                log(_LOST_ROOT)
             if not _panic_problems(host):
                 log("panic= is on the next command line already: nothing to do")
                 return 0

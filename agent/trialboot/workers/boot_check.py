@@ -1,6 +1,6 @@
 """trialboot-boot-check.service: delays boot-complete.target until this boot is judged sound.
 
-It only runs on hosts whose boot counting needs boot-complete.target.
+It only runs on hosts where something wants boot-complete.target.
 """
 
 import sys
@@ -10,6 +10,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.trial.events import Judgement
 from trialboot.core.words import Outcome
 from trialboot.host.door import Host
+from trialboot.readers.bootcounting import is_boot_counted, recordfail_needs_target
 from trialboot.workers import service
 from trialboot.writers import store
 
@@ -19,9 +20,12 @@ _PAUSE = 2.0
 def work(host: Host) -> None:
     """Wait for the verdict on this boot, at most until the unit's time limit; fail if not sound.
 
-    Observe mode changes nothing, so it delays nothing either.
+    Observe mode changes nothing, so it delays nothing either. Nor does GRUB's `recordfail` wait:
+    multi-user.target would wait with it, and so would units that the verdict needs.
     """
     if read_config(host).mode is Mode.OBSERVE:
+        return
+    if recordfail_needs_target(host) and not is_boot_counted(host):
         return
     boot = host.boot_id()
     while True:

@@ -64,6 +64,16 @@ def machine(tmp_path: Path) -> Machine:
 # --- panic= -------------------------------------------------------------------------------------
 
 
+@pytest.mark.parametrize("dracut", [True, False])
+def test_dracut_host_is_warned_that_panic_does_not_cover_a_lost_root(
+    machine: Machine, *, dracut: bool
+) -> None:
+    if dracut:
+        machine.write("/usr/bin/dracut", "")
+    assert machine.cli("--set", "panic") == 0
+    assert ("rd.emergency=reboot" in machine.err) is dracut
+
+
 def test_panic_is_set_in_a_file_of_its_own_and_the_menu_made_anew(machine: Machine) -> None:
     assert machine.cli("--set", "panic") == 0
     assert machine.has(PANIC)

@@ -162,6 +162,21 @@ def test_in_observe_mode_nothing_is_held_up(tmp_path: Path) -> None:
     assert host.clock == 0
 
 
+def test_recordfail_is_not_held_up_unless_the_boot_is_counted(tmp_path: Path) -> None:
+    host = armed(tmp_path)
+    judge(host, Outcome.WORSE)
+    unit = "/usr/lib/systemd/system/grub2-common.service"
+    host.write(unit, "[Unit]\nAfter=sleep.target\n")
+    with pytest.raises(HostError, match="this boot is worse"):
+        boot_check.work(host.host)
+    host.write(unit, "[Unit]\nAfter=boot-complete.target\nRequires=boot-complete.target\n")
+    boot_check.work(host.host)
+    counted = "LoaderBootCountPath-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"
+    host.write(f"/sys/firmware/efi/efivars/{counted}", "")
+    with pytest.raises(HostError, match="this boot is worse"):
+        boot_check.work(host.host)
+
+
 def test_a_sound_boot_completes(tmp_path: Path) -> None:
     host = armed(tmp_path)
     judge(host, Outcome.SOUND)

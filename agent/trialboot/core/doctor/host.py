@@ -53,7 +53,9 @@ def hardware_watchdog(host: Examined) -> DoctorRow:
     good = "" if isinstance(identities, Unknown) else ", ".join(identities)
     remedy = (
         "switch the board's watchdog on in the firmware's set-up, and load its module "
-        f"({host.architecture.watchdogs}); softdog does not count"
+        f"({host.architecture.watchdogs}); softdog does not count. Ubuntu blacklists these modules: "
+        "load it with modprobe, and let «doctor --set watchdog» and «--set watchdog-in-initrd» "
+        "load it at each boot"
     )
     return _judge(against_watchdog(identities), good, remedy, identities)
 
@@ -171,7 +173,7 @@ def room_in_root(host: Examined) -> DoctorRow:
 def boot_complete(host: Examined) -> DoctorRow:
     """Judge whether boot-complete.target waits for the verdict: some boot loaders count tries."""
     if host.gate:
-        return fine("waits for the verdict")
+        return fine("waits for the verdict where boots are counted")
     text = "does not wait for the verdict: services that rely on it mark a boot as good too early"
     return note(text, _enable(host, "trialboot-boot-check.service"))
 
