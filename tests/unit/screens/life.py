@@ -369,6 +369,7 @@ class Life(Node):
                     unfinished=bool(todo),
                     stale=False,
                     no_permission=no_permission,
+                    armed=self.mode == "armed",
                 ),
                 transactions=self.journal,
                 last_sound_start=read_last_sound_start(self.host, trial),

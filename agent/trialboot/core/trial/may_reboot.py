@@ -87,10 +87,17 @@ def _against_phase(trial: Trial) -> Iterator[str]:
 
 
 def _against_first_boot(trial: Trial, outlook: Outlook | None) -> Iterator[str]:
-    """Yield a reason while the first known-good awaits its verdict: a reboot starts no trial."""
-    is_judged_soon = trial.running is not None and trial.judged is None
-    if trial.known_good is None and is_judged_soon and outlook and outlook.changes:
+    """Yield a reason if the next boot has never run, is no trial, and so has no way back."""
+    if outlook is None or isinstance(outlook.wanted, Unknown) or trial.report_only:
+        return
+    is_untried = outlook.provisional and trial.phase is Phase.STEADY
+    if not is_untried and (trial.pinned or outlook.changes == ()):
+        return
+    if not trial.pinned and trial.running is not None and trial.judged is None:
         yield "no boot set is proven here yet, so that a reboot would be no trial: ask in a minute"
+    else:
+        why = outlook.provisional if trial.pinned else "no known-good is kept"
+        yield f"a reboot would be no trial, and has no way back: {why}"
 
 
 def _against_next_boot(trial: Trial, outlook: Outlook | None, no_permission: str) -> Iterator[str]:

@@ -61,17 +61,31 @@ def test_before_the_known_good_is_back_the_phase_alone_says_what_waits() -> None
         (Trial(running=NEW), (NOTED,), True, True),
         (Trial(running=NEW), (NOTED,), False, False),  # an observed host tries nothing
         (Trial(running=NEW), (), True, False),
-        (Trial(running=NEW, judged=SOUND), (NOTED,), True, False),
-        (Trial(), (NOTED,), True, False),  # only the next boot can tell what runs
-        (Trial(running=NEW, known_good=GOOD.boot_set), (NOTED,), True, False),
+        (Trial(running=NEW, judged=SOUND), (NOTED,), True, True),  # it could not be kept
+        (Trial(), Unknown("what runs is not known"), True, True),
+        (Trial(running=NEW, known_good=GOOD.boot_set), (NOTED,), True, True),
+        (replace(PINNED, phase=Phase.ARMED, candidate=NEW), (NOTED,), True, False),
+        (Trial(running=NEW, report_only="lost"), (NOTED,), True, False),  # it may be pinned
     ],
 )
 def test_before_the_first_known_good_a_changed_boot_would_be_no_trial(
-    trial: Trial, changes: tuple[Change, ...], *, armed: bool, speaks: bool
+    trial: Trial, changes: tuple[Change, ...] | Unknown, *, armed: bool, speaks: bool
 ) -> None:
     found = reasons(trial, replace(OUTLOOK, changes=changes), armed=armed)
     assert [why for why in found if "would be no trial" in why] == list(found)
     assert bool(found) is speaks
+
+
+def test_provisional_known_good_is_safe_to_leave_only_for_a_trial() -> None:
+    outlook = replace(OUTLOOK, provisional="it has never booted")
+    no_way_back = "a reboot would be no trial, and has no way back: it has never booted"
+    assert reasons(PINNED, outlook, armed=True) == (no_way_back,)
+    assert reasons(replace(PINNED, phase=Phase.ARMED, candidate=NEW), outlook, armed=True) == ()
+
+
+def test_unknown_next_boot_is_the_only_reason_before_the_first_known_good() -> None:
+    assert reasons(Trial(), BLIND, armed=True) == reasons(Trial(), BLIND)
+    assert reasons(Trial(), None, armed=True) == reasons(Trial(), None)
 
 
 FAILED = Trial(condemned=(condemned(NEW),))
