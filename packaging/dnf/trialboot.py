@@ -46,7 +46,7 @@ class Trialboot(dnf.Plugin):
         with suppress(Exception):
             conf = self.base.conf
             if conf.installroot == "/" and not conf.downloadonly and len(self.base.transaction):
-                run([HOOK, "uncover"], stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+                call_hook("uncover")
 
     def pre_transaction(self):
         """Leave a note with the plan before the first package is touched."""
@@ -68,12 +68,12 @@ class Trialboot(dnf.Plugin):
         # dnf does not call transaction() after a transaction that failed.
         self._running = True
         atexit.register(self.transaction)
-        leave_note("begin", "".join(map(plan_line, items)))
+        call_hook("begin", "".join(map(plan_line, items)))
 
     def _end(self):
         if self._running:
             self._running = False
-            leave_note("end")
+            call_hook("end")
             if os.access(NOTICE, os.X_OK):
                 run([NOTICE], stdin=subprocess.DEVNULL, stdout=2)
 
@@ -85,8 +85,8 @@ def plan_line(item):
     return f"{item.name} {action} {version}.{item.arch}\n"
 
 
-def leave_note(event, plan=""):
-    """Run the hook to write a note; as with apt, the plan follows the first empty line.
+def call_hook(event, plan=""):
+    """Run the hook for an event; as with apt, the plan follows the first empty line.
 
     The plan is passed as a file, because dnf leaves SIGPIPE at its default: a hook that exited
     without reading a pipe would kill dnf.

@@ -106,7 +106,9 @@ def knows_our_actions(version: str) -> bool:
 
     With an older version, `goal_resolved` makes every run of dnf5 fail.
     """
-    return tuple(int(part) for part in version.split(".") if part.isdecimal()) >= _OUR_ACTIONS_SINCE
+    return (
+        tuple(int(part) for part in version.split(".") if part.isdecimal()) >= _OUR_ACTIONS_SINCE
+    )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

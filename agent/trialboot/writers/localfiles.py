@@ -100,7 +100,9 @@ def _places(host: Host) -> Iterator[Placement]:
     """Yield the placements for which this host has the program that reads them."""
     for place in PLACES:
         is_dnf5 = "dnf5" in place.needs
-        if (not place.needs or host.exists(place.needs)) and (not is_dnf5 or _knows_our_actions(host)):
+        if (not place.needs or host.exists(place.needs)) and (
+            not is_dnf5 or _knows_our_actions(host)
+        ):
             yield place
 
 

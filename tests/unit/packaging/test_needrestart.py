@@ -5,8 +5,9 @@ from tests.unit.packaging.scripts import ROOT, run
 SPARED = r"""
 our %nrconf = (override_rc => {qr(^dbus) => 0});
 do(shift) // die $@;
+my %restarts = %{$nrconf{override_rc}};
 for my $unit (@ARGV) {
-    print "$unit\n" if grep { $unit =~ /$_/ && !$nrconf{override_rc}{$_} } keys %{$nrconf{override_rc}};
+    print "$unit\n" if grep { $unit =~ /$_/ && !$restarts{$_} } keys %restarts;
 }
 """
 

@@ -19,7 +19,9 @@ def test_sources_are_listed_without_build_results(tmp_path: Path, *, has_git: bo
     for name in (".gitignore", "packaging/source-files"):
         shutil.copy(ROOT / name, tmp_path / name)
     if has_git:
-        assert run("git", "-C", tmp_path, "init")[0] == run("git", "-C", tmp_path, "add", ".")[0] == 0
+        assert (
+            run("git", "-C", tmp_path, "init")[0] == run("git", "-C", tmp_path, "add", ".")[0] == 0
+        )
     (tmp_path / "deleted").unlink()
     code, listed, _ = run(tmp_path / "packaging/source-files")
     assert (code, set(listed.splitlines())) == (0, SOURCES)

@@ -53,9 +53,9 @@ def hardware_watchdog(host: Examined) -> DoctorRow:
     good = "" if isinstance(identities, Unknown) else ", ".join(identities)
     remedy = (
         "switch the board's watchdog on in the firmware's set-up, and load its module "
-        f"({host.architecture.watchdogs}); softdog does not count. Ubuntu blacklists these modules: "
-        "load it with modprobe, and let «doctor --set watchdog» and «--set watchdog-in-initrd» "
-        "load it at each boot"
+        f"({host.architecture.watchdogs}); softdog does not count. Ubuntu blacklists these "
+        "modules: load it with modprobe, and let «doctor --set watchdog» and «--set "
+        "watchdog-in-initrd» load it at each boot"
     )
     return _judge(against_watchdog(identities), good, remedy, identities)
 
