@@ -155,6 +155,11 @@ def test_a_message_has_at_most_one_address(body: bytes, expected: list[str]) -> 
     assert [one.address for one in parse_address(body, NAMES)] == expected
 
 
+def test_deprecated_address_is_marked() -> None:
+    body = struct.pack("=BBBBI", 2, 24, 0xA0, 0, 2) + attributes({2: ip("10.0.0.1")})
+    assert [one.deprecated for one in parse_address(body, NAMES)] == [True]
+
+
 def test_an_address_has_link_and_scope() -> None:
     body = address({2: ip("10.0.0.1")}, scope=253)
 

@@ -91,6 +91,8 @@ class Address:
     link: str
     address: str
     scope: int
+    deprecated: bool = False
+    """IFA_F_DEPRECATED: it is no source of new connections, like the addresses of kube-vip."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)

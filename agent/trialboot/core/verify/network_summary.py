@@ -34,6 +34,8 @@ from trialboot.core.verify.sysctls import promised_sysctls
 TUNNEL: Final = "tun"
 """tun and tap devices: they exist as long as a VPN or a virtual machine runs."""
 _PROCESS_OWNED_KINDS: Final = frozenset({TUNNEL, "macvtap", "ipvtap"})
+_KUBE_VIP: Final = "vip-"
+"""The prefix of the device that kube-vip makes on the node that holds an address from DHCP."""
 _CONTAINERS: Final = frozenset({"veth", "netkit"})
 _HOOKS_WITHOUT_NAMESPACE: Final = frozenset({"netfilter", "sockmap"})
 """Hooks for which bpf(2) does not show the network namespace: a pod's looks like the node's."""
@@ -213,7 +215,7 @@ def _is_lasting(link: Link, bridges: set[str], plain: set[str]) -> bool:
     """
     if link.kind == "bridge":
         return link.name in bridges
-    if link.master in plain:
+    if link.master in plain or link.name.startswith(_KUBE_VIP):
         return False
     return link.kind not in _PROCESS_OWNED_KINDS
 

@@ -8,7 +8,17 @@ from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cni import PodClass
-from trialboot.core.verify.facts import INET, INET6, MAIN, Gateway, Network, Route, Rule, or_empty
+from trialboot.core.verify.facts import (
+    INET,
+    INET6,
+    MAIN,
+    Address,
+    Gateway,
+    Network,
+    Route,
+    Rule,
+    or_empty,
+)
 from trialboot.core.verify.promises import (
     OWN_PODS,
     LinkGateway,
@@ -79,12 +89,13 @@ def node_routes(network: Network, class_of: PodClass) -> tuple[NodeRoute, ...] |
         return network.routes
     if isinstance(network.addresses, Unknown):
         return Unknown(f"addresses: {network.addresses.why}")
-    usual = _common_unknown_attributes(network.routes)
+    usual, moving = _common_unknown_attributes(network.routes), moving_prefixes(network)
     own = (
         # Which of several routers advertised itself last is not a property of the node.
         r if r.protocol in _FIXED_GATEWAY else replace(r, gateway="", more=())
         for r in network.routes
         if _is_relevant(r) and _is_configured(r) and class_of(r.link) is None
+        if r.protocol != _KERNEL or (r.link, r.destination) not in moving
     )
     to_own_pods = (
         replace(r, destination=OWN_PODS, gateway="", more=()) for r in _to_own_blocks(network)
@@ -102,6 +113,25 @@ def node_routes(network: Network, class_of: PodClass) -> tuple[NodeRoute, ...] |
         for r in (*own, *to_own_pods)
     }
     return tuple(sorted(found))
+
+
+def moving_prefixes(network: Network) -> set[tuple[str, str]]:
+    """Return link and destination of the routes that the kernel makes for virtual addresses.
+
+    kube-vip and keepalived move these between nodes. Such an address is deprecated, or is a single
+    IPv6 address beside a wider one. A subnet that another address is in stays.
+    """
+    addresses = [one for one in or_empty(network.addresses) if one.scope == 0]
+    single = {one for one in addresses if one.address.endswith("/128")}
+    with_subnet = {one.link for one in addresses if ":" in one.address and one not in single}
+    virtual = {a for a in addresses if a.deprecated or (a in single and a.link in with_subnet)}
+    links = {one.link for one in virtual}
+    staying = (one for one in addresses if one.link in links and one not in virtual)
+    return _prefixes(virtual) - _prefixes(staying)
+
+
+def _prefixes(addresses: Iterable[Address]) -> set[tuple[str, str]]:
+    return {(one.link, _block_of(*one.address.split("/"))) for one in addresses}
 
 
 def _common_unknown_attributes(facts: Iterable[Route | Rule]) -> Mapping[int, set[str]]:

@@ -34,7 +34,14 @@ from trialboot.core.verify.promises import (
     Tunnels,
     version_of,
 )
-from trialboot.core.verify.route_summary import TO, UNREAD, is_in_own_block, links_of, own_blocks
+from trialboot.core.verify.route_summary import (
+    TO,
+    UNREAD,
+    is_in_own_block,
+    links_of,
+    moving_prefixes,
+    own_blocks,
+)
 from trialboot.core.verify.verdict import Check, Finding, check_of
 
 _NEW_SUBNET: Final = "this node's pods have another subnet now"
@@ -48,6 +55,8 @@ _BOOT: Final = 3
 """RTPROT_BOOT: the protocol of a route that was added without one."""
 _ADVERTISED: Final = 9
 """RTPROT_RA: routes that any router on the local network may advertise, to any destination."""
+_KUBE_VIP: Final = 248
+"""The protocol of kube-vip's routes, which move between nodes with their addresses."""
 _POD_LINK_KINDS: Final = frozenset({"veth", "openvswitch"})
 """Kinds of devices, besides pod bridges, through which a node reaches its own pods."""
 _HOST: Final = frozenset({"32", "128"})
@@ -65,7 +74,10 @@ def routes(case: Case) -> Check:
     now = case.now.routes
     if isinstance(now, Unknown):
         return check_of(CheckName.ROUTES, undecided=[f"routes: {now.why}"])
+    # 0.3.0 and older learned the routes of virtual addresses.
+    moving = moving_prefixes(case.network)
     lost, new = _differences(case.contract.routes, now)
+    lost = [route for route in lost if (route.link, route.destination) not in moving]
     siblings: dict[tuple[str, int, int], list[NodeRoute]] = {}
     for route in now:
         if route.destination != OWN_PODS:
@@ -207,7 +219,7 @@ def _lost_remote(case: Case) -> Iterator[tuple[RemoteRoutes, str, bool]]:
     for promised in case.contract.remote_routes:
         key = (promised.family, promised.protocol)
         before = promised.count - own[key]
-        if before > 0 and key not in left and promised.protocol != _ADVERTISED:
+        if before > 0 and key not in left and promised.protocol not in {_ADVERTISED, _KUBE_VIP}:
             kind = f"{version_of(promised.family)} route of protocol {promised.protocol}"
             words = f"no {kind} {'to another node ' if own[key] else ''}is left"
             yield replace(promised, count=before), words, promised.family in families

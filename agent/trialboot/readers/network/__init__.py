@@ -54,6 +54,8 @@ FORWARDING: Final = Subject("forwarding tables", 30, 12, family=7)  # PF_BRIDGE
 NEXT_HOPS: Final = Subject("nexthop objects", 106, 8)
 
 _IFF_UP: Final = 0x1
+_DEPRECATED: Final = 0x20
+"""IFA_F_DEPRECATED of if_addr.h."""
 _LINK_NETNSID: Final = 37
 _WITH_CARRIER: Final = (b"\0", b"\6")  # IF_OPER_UNKNOWN, IF_OPER_UP
 _PERMANENT: Final = 0x80  # NUD_PERMANENT
@@ -131,14 +133,15 @@ def parse_link(
 
 def parse_address(body: bytes, names: Names) -> tuple[Address, ...]:
     """Parse one RTM_NEWADDR message; empty if its link went away."""
-    family, length, scope, index = netlink.unpack("=BBxBI", body)
+    family, length, flags, scope, index = netlink.unpack("=BBBBI", body)
     if family not in netlink.FAMILIES or index not in names:
         return ()
     attributes = netlink.parse_attributes(body, 8)
     # On a point-to-point link IFA_ADDRESS is the peer's address, and IFA_LOCAL ours. On other
     # links IPv6 has no IFA_LOCAL.
     own = netlink.address_in(family, attributes.get(2) or attributes.get(1, b""))
-    return (Address(link=names[index], address=f"{own}/{length}", scope=scope),)
+    old = bool(flags & _DEPRECATED)
+    return (Address(link=names[index], address=f"{own}/{length}", scope=scope, deprecated=old),)
 
 
 def parse_neighbour(body: bytes, names: Names) -> tuple[Neighbour, ...]:
