@@ -82,9 +82,10 @@ def parse_build(version: str) -> str:
 
     Kernels of the same release but different builds are different kernels (UTS_VERSION of the
     kernel's scripts/mkcompile_h, 64 characters at most in both places). Empty if there is none.
+    Ubuntu appends its package's version to the banner alone; that is no part of the build.
     """
     build = _BUILD.search(version)
-    return build.group(1).strip() if build else ""
+    return build.group(1).partition(" (Ubuntu ")[0].strip() if build else ""
 
 
 def _read_optional(host: Host, path: str, most: int = 64) -> bytes:

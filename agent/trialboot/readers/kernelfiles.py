@@ -22,6 +22,7 @@ _MAX_CONFIG: Final = 4 << 20
 _UNPACKERS: Final[Mapping[str, Callable[[bytes], memoryview]]] = {
     "gzip": partial(unpack_gzip, most=_MAX_KERNEL),
     "xzkern": partial(unpack_xz, most=_MAX_KERNEL),
+    "zstd": partial(unpack_zstd, most=_MAX_KERNEL),
     "zstd22": partial(unpack_zstd, most=_MAX_KERNEL),
 }
 
@@ -33,6 +34,8 @@ def read_banner(image: Path, offset: int, content: str, cache: Cache) -> str | U
     """
     try:
         with image.open("rb") as file:
+            file.seek(offset)
+            offset += kernelimage.kernel_offset(file.read(kernelimage.HEAD))
             file.seek(offset)
             head = file.read(kernelimage.HEAD)
             packed = kernelimage.find_packed(head)

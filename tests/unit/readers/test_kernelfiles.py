@@ -9,6 +9,7 @@ import pytest
 from tests.fakes.folder import write
 from tests.fakes.kernel_images import gzip_image, kernel_image, plain_image, zboot_image
 from tests.fakes.module_files import PACK
+from tests.unit.boot_hosts import image_parts
 from trialboot.core.facts import Unknown
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache
@@ -34,8 +35,21 @@ def banner(tmp_path: Path, image: bytes, offset: int = 0, cache: Cache | None = 
         zboot_image(PACK[".ko.zst"](PLAIN), "zstd22"),
         zboot_image(lzma.compress(PLAIN), "xzkern"),
         kernel_image(RELEASE),
+        zboot_image(PACK[".ko.zst"](PLAIN), "zstd"),
+        image_parts(osrel=b"ID=ubuntu", linux=PLAIN),
+        image_parts(dtbauto=b"tree", linux=zboot_image(PACK[".ko.zst"](PLAIN), "zstd")),
     ],
-    ids=["plain", "gzip", "zboot-gzip", "zboot-zstd", "zboot-xz", "x86"],
+    ids=[
+        "plain",
+        "gzip",
+        "zboot-gzip",
+        "zboot-zstd22",
+        "zboot-xz",
+        "x86",
+        "zboot-zstd",
+        "stub",
+        "stub-zboot",
+    ],
 )
 def test_each_form_tells_release_and_build(tmp_path: Path, image: bytes) -> None:
     for offset in (0, 512):  # a unified image has its kernel in a section

@@ -2,12 +2,13 @@
 
 An x86 image contains the offset of its banner. The plain `Image` of other architectures has to be
 searched, and may be packed: with gzip as a whole, or inside a self-extracting UEFI program (EFI
-zboot).
+zboot). Either may be a section of a UEFI stub.
 """
 
 from typing import Final, NamedTuple
 
 from trialboot.core.facts import Unknown
+from trialboot.core.formats.pe import parse_headers
 from trialboot.core.regex import regex
 
 HEAD: Final = 0x20000
@@ -31,10 +32,22 @@ class Packed(NamedTuple):
     """A packed kernel within an image file."""
 
     form: str
-    """`gzip`, or what EFI zboot names: `zstd22`, `xzkern`, `lz4` and others."""
+    """`gzip`, or what EFI zboot names: `zstd`, `zstd22`, `xzkern`, `lz4` and others."""
     offset: int
     size: int | None
     """None: up to the end of the file."""
+
+
+def kernel_offset(head: bytes) -> int:
+    """Return where the kernel begins in an image: in a stub's section `.linux`, or else at 0.
+
+    A stub that brings its own initrd or arguments does not boot what a menu entry says, and is
+    not looked into.
+    """
+    headers = parse_headers(head)
+    sections = headers.sections if headers else {}
+    is_wrapped = ".linux" in sections and not sections.keys() & {".initrd", ".cmdline"}
+    return sections[".linux"].offset if is_wrapped else 0
 
 
 def find_packed(head: bytes) -> Packed | None:

@@ -3,12 +3,14 @@
 import pytest
 
 from tests.fakes.kernel_images import gzip_image, kernel_image, plain_image, zboot_image
+from tests.unit.boot_hosts import image_parts
 from trialboot.core.facts import Unknown
 from trialboot.core.formats.kernelimage import (
     Packed,
     banner_in,
     find_packed,
     is_plain_image,
+    kernel_offset,
     parse_x86_banner,
 )
 
@@ -55,6 +57,14 @@ def test_a_plain_image_is_searched_for_the_banner_that_has_the_build() -> None:
 @pytest.mark.parametrize("release", ["../6.1", "6" * 65, ""])
 def test_what_can_be_no_folder_is_no_release(release: str) -> None:
     assert banner_in(plain_image(release)) == Unknown("the kernel image has no version banner")
+
+
+def test_a_kernel_is_found_in_a_stub_that_brings_no_initrd_or_arguments() -> None:
+    assert kernel_offset(image_parts(osrel=b"ID=ubuntu", linux=b"kernel")) == 1536
+    assert kernel_offset(image_parts(linux=b"kernel", initrd=b"own")) == 0
+    assert kernel_offset(image_parts(linux=b"kernel", cmdline=b"own")) == 0
+    assert kernel_offset(image_parts(text=b"code")) == 0
+    assert kernel_offset(gzip_image(RELEASE)) == 0
 
 
 def test_a_packed_kernel_is_found() -> None:
