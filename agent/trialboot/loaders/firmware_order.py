@@ -1,6 +1,7 @@
 """Reads which GRUBs UEFI firmware may start, and which of them has started this boot."""
 
 from collections.abc import Iterator, Sequence
+from itertools import takewhile
 
 from trialboot.core.doctor.examined import BootOrder
 from trialboot.core.loaders.efi import ACTIVE, partition_name
@@ -29,6 +30,9 @@ def read_boot_order(host: Host) -> BootOrder | None:
     before = _other_grubs(host, order[:place], started, esps)
     after = _other_grubs(host, order[place:], started, esps)
     servers = (e for e in order[:place] if e.option.by_network and e.option.attributes & ACTIVE)
+    # A rented server starts its rescue system by network: no advice may put the disk before that.
+    ahead = order[:place] if started.number in numbers else takewhile(_is_by_network, order)
+    first = [*(entry.number for entry in ahead if _is_by_network(entry)), started.number]
     unmounted = started.option.partition if esp_of(started.option, esps) is None else None
     return BootOrder(
         started=str(started),
@@ -36,9 +40,13 @@ def read_boot_order(host: Host) -> BootOrder | None:
         unmounted=partition_name(unmounted) if unmounted else "",
         before=next((str(entry) for entry in before), ""),
         server_before=next(map(str, servers), ""),
-        put_first=",".join(f"{n:04X}" for n in dict.fromkeys((started.number, *numbers))),
+        put_first=",".join(f"{n:04X}" for n in dict.fromkeys((*first, *numbers))),
         other_esp=next((str(e) for e in after if esp_of(e.option, esps) is None), ""),
     )
+
+
+def _is_by_network(entry: FirmwareEntry) -> bool:
+    return entry.option.by_network
 
 
 def _other_grubs(

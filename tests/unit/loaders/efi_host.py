@@ -21,6 +21,9 @@ GUID = "8be4df61-93ca-11d2-aa0d-00e098032b8c"
 ESP = Partition(number=1, start=2048, size=262144, signature=bytes(range(16)), is_gpt=True)
 DEBIAN = LoadOption(description="debian", partition=ESP, file="/EFI/debian/shimx64.efi")
 OTHER = LoadOption(description="Windows Boot Manager", partition=ESP, file="/EFI/ms/x.efi")
+_CARD = bytes.fromhex("030b2500") + bytes(33) + bytes.fromhex("7fff0400")
+NETWORK = b"\1\0\0\0" + bytes([len(_CARD), 0]) + b"P\0\0\0" + _CARD
+"""The variable of an entry «P» that boots from a network card."""
 MOUNTS = """\
 22 1 0:25 /@rootfs / rw - btrfs /dev/sda2 rw
 23 22 0:5 / /proc rw - proc proc rw
@@ -87,6 +90,21 @@ def uefi_node(root):
     firmware.put("Boot000a", b"odd")
     firmware.put("BootOrder", format_order([0, 1, 2, 1]))
     firmware.put("BootCurrent", format_number(0))
+    return node, firmware
+
+
+def add_twin(node, name="sdb1", number="8:17"):
+    """Add an ESP with the serial number of the first: GRUB cannot tell the two apart by it."""
+    node.partition(name, number, UDEV.replace("03020100", "bbbbbbbb"))
+    link = node.root / f"sys/class/block/{name}"
+    link.parent.mkdir(parents=True, exist_ok=True)
+    link.symlink_to(node.root / f"sys/dev/block/{number}")
+
+
+def boot_next_node(root):
+    """Make a UEFI host on which BootNext is the only carrier, because its ESP has a twin."""
+    node, firmware = uefi_node(root)
+    add_twin(node)
     return node, firmware
 
 

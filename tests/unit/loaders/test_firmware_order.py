@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.loaders.efi_host import DEBIAN, ESP, MOUNTS, Firmware, uefi_node
+from tests.unit.loaders.efi_host import DEBIAN, ESP, MOUNTS, NETWORK, Firmware, uefi_node
 from tests.unit.loaders.host_folder import make_node
 from tests.unit.loaders.test_esp_on_raid import mirrored
 from trialboot.core.doctor.examined import BootOrder
@@ -64,10 +64,27 @@ def test_what_starts_no_other_grub_does_not_count(tmp_path, entry):
 
 def test_a_server_that_is_asked_first_is_told(tmp_path):
     node = host(tmp_path, order=(3, 0))
-    card = bytes.fromhex("030b2500") + bytes(33) + bytes.fromhex("7fff0400")
-    Firmware(tmp_path).put("Boot0003", b"\1\0\0\0" + bytes([len(card), 0]) + b"P\0\0\0" + card)
-    told = replace(PLAIN, server_before="Boot0003 «P»", put_first="0000,0003")
+    Firmware(tmp_path).put("Boot0003", NETWORK)
+    told = replace(PLAIN, server_before="Boot0003 «P»", put_first="0003,0000")
     assert read_boot_order(node.host) == told
+
+
+@pytest.mark.parametrize(
+    ("order", "advised"),
+    [
+        ((4, 3, 0), "0004,0000,0003"),
+        ((3, 4, 0), "0004,0000,0003"),
+        ((3, 0, 4), "0000,0003,0004"),
+        ((4, 3), "0004,0000,0003"),
+        ((3, 4), "0000,0003,0004"),
+    ],
+)
+def test_the_advised_order_keeps_a_network_entry_ahead_of_the_disk(tmp_path, order, advised):
+    node = host(tmp_path, UBUNTU, order=order)
+    Firmware(tmp_path).put("Boot0004", NETWORK)
+    found = read_boot_order(node.host)
+    assert found is not None
+    assert found.put_first == advised
 
 
 def test_a_second_esp_counts_while_its_disk_is_there(tmp_path):

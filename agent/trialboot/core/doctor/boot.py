@@ -70,14 +70,17 @@ def against_order(order: BootOrder) -> DoctorRow | None:
             f"{order.server_before} comes before {order.started}, which has started this boot: if "
             "a server answers, that one decides what boots"
         )
-        return note(text, f"efibootmgr -o {order.put_first}, unless that is intended")
+        remedy = (
+            "leave it so on a rented server: its rescue system starts that way; elsewhere, have "
+            "the server hand over to this host's disk"
+        )
+        return note(text, remedy)
     if order.other_esp:
         text = (
             f"{order.other_esp} is there if {order.started} fails, and starts GRUB from an ESP "
             "that is not mounted: which menu it reads is not seen"
         )
-        remedy = "keep that ESP the same as /boot/efi, or delete the entry: efibootmgr -B -b NNNN"
-        return note(text, remedy)
+        return note(text, "keep that ESP the same as /boot/efi: it boots if the first disk fails")
     return None
 
 

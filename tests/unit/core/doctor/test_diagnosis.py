@@ -163,7 +163,7 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
         ({"uncontrolled": "it is lilo"}, Severity.BLOCKS, "it is lilo"),
         (order(before="b", put_first="1,2"), Severity.LOWERS, "another menu → efibootmgr -o 1,2"),
         (order(is_network=True), Severity.NOTE, "a has started this boot from a server: that one"),
-        (order(server_before="b", put_first="1,2"), Severity.NOTE, "→ efibootmgr -o 1,2, unless"),
+        (order(server_before="b", put_first="1,2"), Severity.NOTE, "→ leave it so on a rented"),
         (order(unmounted="0302"), Severity.NOTE, "→ mount /dev/disk/by-partuuid/0302 /boot/efi"),
         (order(other_esp="b"), Severity.NOTE, "b is there if a fails, and starts GRUB from an"),
         (order(put_first="1"), Severity.FINE, "grub"),
