@@ -3,56 +3,32 @@
 It is in the member's boot sectors, or in the ESP that each member of a RAID1 holds.
 """
 
-import struct
-import subprocess
 from pathlib import Path
 
+import pytest
+
+from tests.host.carrier_scripts import START, disk, own_block
 from tests.host.grub_emulator import printed_by_grub
 from trialboot.core.formats.smallfat import SIZE, SmallFat, format_small_fat, parse_small_fat
 from trialboot.core.loaders.grub import format_environment, parse_environment
 
-SCRIPT = Path(__file__).parents[2] / "packaging/grub/09_trialboot"
 MENU = """\
-set cmdpath={folder}
+set {variable}={folder}
 . {script}
 terminal_output console
 echo "+default=$default once=$boot_once"
 halt
 """
-START = 8  # the partition's first sector
 MEMBER = SmallFat("1A2B-3C4D", format_environment({"trialboot_once": "one>two"}))
-METADATA = bytes(range(256)) * 200
 
 
-def disk(member: bytes) -> bytes:
-    """A disk whose only partition is the member."""
-    entry = struct.pack("<B3xB3xII", 0x80, 0xFD, START, 100)
-    head = bytes(446) + entry + bytes(48) + b"\x55\xaa"
-    return head.ljust(START * 512, b"\0") + member + METADATA
-
-
-def own_block(carrier: str, **words: str) -> str:
-    """What 09_trialboot writes for a carrier."""
-    function = 'grub_quote() { cat; }; eval "$(sed -n \'/^own_block()/,/^}/p\' "$1")"; own_block'
-    done = subprocess.run(
-        ["/bin/sh", "-euc", function, "sh", str(SCRIPT)],
-        env={
-            "CARRIER": carrier,
-            "CARRIER_UUID": carrier.partition(":")[2],
-            "CARRIER_READ_ONLY": "",
-            "PATH": "/usr/bin:/bin",
-            **words,
-        },
-        capture_output=True,
-        text=True,
-        check=True,
-    )
-    return done.stdout
-
-
-def boot(folder: Path, image: Path, script: str = "", started_from: str = "") -> str:
+def boot(
+    folder: Path, image: Path, script: str = "", started_from: str = "", variable: str = "cmdpath"
+) -> str:
     (folder / "own.cfg").write_text(script or own_block(f"raid-member:{MEMBER.serial}"))
-    (folder / "grub.cfg").write_text(MENU.format(script="$prefix/own.cfg", folder=started_from))
+    (folder / "grub.cfg").write_text(
+        MENU.format(script="$prefix/own.cfg", folder=started_from, variable=variable)
+    )
     (folder / "device.map").write_text(f"(hd0) {image}\n")
     said = printed_by_grub(folder, "-m", folder / "device.map")
     return next(line for line in said.splitlines() if "+default" in line)
@@ -86,9 +62,11 @@ def test_grub_follows_a_one_shot_on_a_member_of_the_esp_and_writes_nothing(tmp_p
     assert "+default= once=" in boot(tmp_path, image, script, "(hd0,msdos1)/EFI/BOOT")
 
 
-def test_on_an_esp_of_its_own_grub_clears_the_one_shot(tmp_path: Path) -> None:
+@pytest.mark.parametrize("variable", ["cmdpath", "fw_path"])
+def test_on_an_esp_of_its_own_grub_clears_the_one_shot(tmp_path: Path, variable: str) -> None:
+    """Each build of GRUB has its own folder in one of these variables."""
     image = tmp_path / "disk"
     image.write_bytes(disk(format_small_fat(MEMBER)))
     script = own_block("boot-next:/boot/efi")
-    assert "+default=one>two once=true" in boot(tmp_path, image, script, "(hd0,msdos1)")
-    assert "+default= once=" in boot(tmp_path, image, script, "(hd0,msdos1)")
+    assert "+default=one>two once=true" in boot(tmp_path, image, script, "(hd0,msdos1)", variable)
+    assert "+default= once=" in boot(tmp_path, image, script, "(hd0,msdos1)", variable)

@@ -9,6 +9,7 @@ _LOADER = "4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"
 GLOBAL = "8be4df61-93ca-11d2-aa0d-00e098032b8c"
 _BLOCKS = (
     "/boot/plain/trialboot/trial.env",
+    "/boot/efi/trialboot/trial.env",
     "/boot/efi/EFI/trialboot/trial.env",
     "/boot/grub/trialboot/trial.env",
 )

@@ -9,22 +9,21 @@ from __future__ import annotations
 import pytest
 
 from tests.vm import loaderfiles, stories
-from tests.vm.hosts import HOSTS, Host
+from tests.vm.hosts import HOSTS
 from tests.vm.node import Node
 
 pytestmark = [pytest.mark.vm, pytest.mark.long]
 
 
-@pytest.fixture(params=["systemd-boot", "lvm"])
-def host(request: pytest.FixtureRequest) -> Host:
-    """Those whose one-shot is a variable of the firmware."""
-    return HOSTS[request.param]
+HOST = HOSTS["systemd-boot"]
 
 
 def arm_a_good_one(node: Node) -> bytes:
     """Boot the known-good and arm a good 7.x. Gives the variables from before that."""
     before = node.variables.read_bytes()
     stories.boot_known_good(node)
+    if node.exists("/boot/grub"):  # it uses BootNext only after the block on its ESP has failed
+        node.write("/boot/trialboot/carriers.lost", "own-block:/boot/efi\n")
     stories.repair_cni(node)
     stories.upgrade(node)
     return before
@@ -42,6 +41,7 @@ def reboot_and_forget(node: Node, before: bytes) -> None:
     node.say(f"rebooted, the one-shot was lost: {node.good} is up")
 
 
+@pytest.mark.parametrize("host", [HOST, HOSTS["lvm"]], ids=lambda host: host.name)
 def test_a_one_shot_that_was_lost_is_set_once_more(node: Node) -> None:
     """S18: the candidate was not started, so nothing is held against it."""
     reboot_and_forget(node, arm_a_good_one(node))

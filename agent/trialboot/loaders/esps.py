@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.efi import LoadOption, Partition
-from trialboot.core.loaders.espimages import image_of, partition_of
+from trialboot.core.loaders.espimages import Image, image_in, image_of, partition_of
 from trialboot.host.door import Host
 from trialboot.host.mounts import Mount, block_size, device_kind, mount_of, udev_words
 from trialboot.host.raid import ArrayMember, members_below
@@ -73,11 +73,10 @@ def _partition_on(host: Host, number: str) -> Partition | Unknown:
 
 
 def is_read_from(host: Host, folder: str, partition: Partition | None) -> bool:
-    """Return whether a partition is a member that holds what is written to a folder now."""
-    members = members_of_esp(host, folder)
-    if isinstance(members, Unknown):
-        return False
-    return any(_partition_on(host, member.number) == partition for member in members)
+    """Return whether a partition holds what is written to the ESP at a folder now."""
+    mount = mount_of(host, folder)
+    partitions = mount if isinstance(mount, Unknown) else partitions_of(host, mount)
+    return not isinstance(partitions, Unknown) and partition in partitions
 
 
 def _against_array(array: ArrayMember) -> str:
@@ -149,25 +148,38 @@ def esp_of(option: LoadOption, esps: Sequence[Esp]) -> Esp | None:
     return next((e for e in esps if any(p.signature == wanted for p in e.partitions)), None)
 
 
-def _image(host: Host, esp: Esp, option: LoadOption) -> StartedImage | Unknown:
-    """Return the GRUB that an entry starts, by shim or directly."""
-    root = host.path(esp.mount.place)
-    files = programs_of(host, esp.mount.place)
-    architecture = host.architecture
-    image = image_of(option, (), esp.partitions, files, architecture)
+def find_image(
+    host: Host,
+    folder: str,
+    started: LoadOption | Unknown,
+    order: Sequence[LoadOption | Unknown],
+    partitions: Sequence[Partition],
+) -> Image | Unknown:
+    """Return the loader that the firmware reaches on the ESP that is mounted at a folder.
+
+    The other arguments are those of `image_of`. shim's fallback is followed: the removable path
+    may then have no GRUB at all.
+    """
+    root, architecture = host.path(folder), host.architecture
+    files = programs_of(host, folder)
+    image = image_of(started, order, partitions, files, architecture)
     if isinstance(image, Unknown):
         return image
-    folder = image.folder
     removable, fallback = (architecture.program(name) for name in ("boot", _FALLBACK))
     is_removable = image.files[0].lower() == removable
-    if is_removable and f"{folder}/{fallback}".lower() in map(str.lower, files):
-        csv = f"BOOT{architecture.efi.upper()}.CSV"
-        named = [path.parent for path in root.glob(f"[eE][fF][iI]/*/{csv}")]
-        if len(named) != 1:
-            return Unknown(f"{fallback} chooses among the loaders on {esp.mount.place}")
-        folder = str(named[0].relative_to(root))
-    known = {file.lower(): file for file in files}
-    grub = known.get(
-        f"{folder}/{architecture.program('grub')}".lower(), f"{folder}/{image.files[0]}"
-    )
-    return StartedImage(esp.mount, f"/{grub}")
+    if not is_removable or f"{image.folder}/{fallback}".lower() not in map(str.lower, files):
+        return image
+    named = list(root.glob(f"[eE][fF][iI]/*/BOOT{architecture.efi.upper()}.CSV"))
+    if len(named) != 1:
+        return Unknown(f"{fallback} chooses among the loaders on {folder}")
+    return image_in(str(named[0].parent.relative_to(root)), files, architecture)
+
+
+def _image(host: Host, esp: Esp, option: LoadOption) -> StartedImage | Unknown:
+    """Return the GRUB that an entry starts, by shim or directly."""
+    image = find_image(host, esp.mount.place, option, (), esp.partitions)
+    if isinstance(image, Unknown):
+        return image
+    grub = host.architecture.program("grub")
+    name = next((name for name in image.files if name.lower() == grub), image.files[0])
+    return StartedImage(esp.mount, f"/{image.folder}/{name}")

@@ -87,13 +87,13 @@ def _has_number(host: Host, mount: Mount, number: str, disk: Path | None) -> boo
         return None
 
 
-def read_twin(host: Host) -> str:
-    """Return a device with a clone of the /boot file system, such as `/dev/sdb2`, or empty.
+def read_twin(host: Host, folder: str = "/boot") -> str:
+    """Return another device with the UUID of a folder's file system, such as `/dev/sdb2`; or "".
 
     Only plain partitions are compared: the members of an array, and the paths to one disk, have
     the same content by design.
     """
-    home = mount_of(host, "/boot")
+    home = mount_of(host, folder)
     if isinstance(home, Unknown) or device_kind(host, home.device) != "partition":
         return ""
     uuid = words_of(host, home).get("ID_FS_UUID")

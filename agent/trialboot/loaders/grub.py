@@ -30,8 +30,15 @@ from trialboot.loaders.interface import Loader
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE, format_for_grub, with_carrier
 from trialboot.loaders.menu_files import parse_grub, read_menu
 from trialboot.loaders.one_shots.boot_next import BootNext
-from trialboot.loaders.one_shots.carriers import carrier_for, carrier_in, other_carriers
+from trialboot.loaders.one_shots.carriers import (
+    carrier_for,
+    carrier_in,
+    other_carriers,
+    record_loss,
+    retire,
+)
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
+from trialboot.loaders.one_shots.lost import forget_lost
 from trialboot.loaders.raising import naming
 
 _MKCONFIG_SECONDS: Final = 300.0
@@ -55,6 +62,7 @@ class Grub(Loader):
 
     def _set_once(self, menu: Menu, entry: MenuEntry) -> None:
         """Set the one-shot in the carrier that the menu reads, and delete those of others."""
+        record_loss(self.host, menu)
         menu = self._update_carrier(menu)
         carrier = carrier_in(self.host, menu)
         super()._set_once(menu, entry)
@@ -77,7 +85,9 @@ class Grub(Loader):
     def forget_once(self) -> None:
         """Delete a one-shot from all carriers. Raises `LoaderError` if one may still be set."""
         self.block.forget()
-        for carrier in other_carriers(self.host, read_menu(self.host)):
+        menu = read_menu(self.host)
+        record_loss(self.host, menu)
+        for carrier in other_carriers(self.host, menu):
             carrier.forget()
         menu = read_menu(self.host)
         if isinstance(menu, Menu) and has_once(menu):
@@ -115,6 +125,7 @@ class Grub(Loader):
         else:
             delete_draft(self.host)
         own_menu.forget(self.host)
+        forget_lost(self.host)
         remove_if_empty(path.parent)
 
     def refresh(self) -> None:
@@ -169,10 +180,13 @@ class Grub(Loader):
             self._keep_own_menu(fingerprint)
         with replaced_file(path, script):
             self._regenerate(fingerprint)
+        used = present.carrier if isinstance(present, Menu) else None
+        if used and self.state().carrier != used:
+            retire(self.host, used)
         return True
 
     def _update_carrier(self, menu: Menu) -> Menu:
-        """Make the menu read one-shots from the current carrier: its partition may be new."""
+        """Make the menu read one-shots from the carrier that is preferred now."""
         carrier = carrier_for(self.host)
         path = self.host.path(KNOWN_GOOD_FILE)
         if isinstance(carrier, Unknown) or not menu.known_good or not path.exists():

@@ -9,7 +9,7 @@ import pytest
 
 from tests.unit.answers import known, why_not
 from tests.unit.loaders.asked import against, protection_of
-from tests.unit.loaders.efi_host import ESP, MOUNTS, arm, uefi_node
+from tests.unit.loaders.efi_host import ESP, MOUNTS, arm, boot_next_node
 from tests.unit.loaders.host_folder import (
     OLD,
     SIMPLE,
@@ -49,7 +49,7 @@ FOLDER = "boot/efi/EFI/trialboot"
 
 def armed(root):
     """Make the old kernel the known-good, and boot the newest one once."""
-    node, firmware = uefi_node(root)
+    node, firmware = boot_next_node(root)
     return node, firmware, arm(node)
 
 
@@ -227,7 +227,7 @@ def test_protection_names_the_carrier(tmp_path):
 
 
 def test_where_grub_writes_its_own_block_that_is_the_carrier(tmp_path):
-    node, _ = uefi_node(tmp_path)
+    node, _ = boot_next_node(tmp_path)
     node.write("/proc/self/mountinfo", MOUNTS.replace("0:25", "8:1").replace("btrfs", "ext4"))
     carrier = carrier_for(node.host)
     assert isinstance(carrier, EnvironmentBlock)
@@ -273,7 +273,7 @@ def variables_gone(_, firmware):
     ],
 )
 def test_why_boot_next_cannot_be_used(tmp_path, harm, why):
-    node, firmware = uefi_node(tmp_path)
+    node, firmware = boot_next_node(tmp_path)
     carrier = BootNext(node.host, "/boot/efi")
     assert carrier.against() == ()
     harm(node, firmware)
@@ -285,7 +285,7 @@ def test_why_boot_next_cannot_be_used(tmp_path, harm, why):
 
 
 def test_variables_that_cannot_be_read_are_no_carrier(tmp_path):
-    node, firmware = uefi_node(tmp_path)
+    node, firmware = boot_next_node(tmp_path)
     firmware.file("BootNext").mkdir()
     firmware.file("BootCurrent").unlink()
     firmware.file("BootCurrent").mkdir()
@@ -298,14 +298,14 @@ def test_variables_that_cannot_be_read_are_no_carrier(tmp_path):
 
 
 def test_an_esp_without_room_is_no_carrier(tmp_path):
-    node, _ = uefi_node(tmp_path)
+    node, _ = boot_next_node(tmp_path)
     os.truncate(tmp_path / "boot/efi/EFI/debian/mmx64.efi", 1 << 50 >> 10)
     (why,) = BootNext(node.host, "/boot/efi").against()
     assert "no room for a copy of GRUB" in why
 
 
 def test_a_block_that_is_none_is_not_written(tmp_path):
-    node, firmware = uefi_node(tmp_path)
+    node, firmware = boot_next_node(tmp_path)
     node.write(f"/{FOLDER}/trial.env", "x" * 1025)
     carrier = BootNext(node.host, "/boot/efi")
     with pytest.raises(LoaderError, match="not a file of 1024 bytes"):
@@ -333,7 +333,7 @@ def test_a_menu_whose_one_shots_cannot_be_read_is_not_understood(tmp_path):
 
 
 def test_firmware_that_forgets_what_it_was_told_is_noticed(tmp_path, monkeypatch):
-    node, _ = uefi_node(tmp_path)
+    node, _ = boot_next_node(tmp_path)
     monkeypatch.setattr(os, "write", lambda _, content: len(content))
     with pytest.raises(OSError, match="did not accept"):
         efivariables.write(node.host, "BootNext", b"12")

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.unit.loaders.efi_host import uefi_node
+from tests.unit.loaders.efi_host import boot_next_node, uefi_node
 from tests.unit.loaders.host_folder import OLD, SIMPLE, every_cut, pinned, reached
 from tests.unit.loaders.machines import tree
 from tests.unit.loaders.test_esp_on_raid import mirrored
@@ -14,6 +14,10 @@ from trialboot.writers.vault import bootsets
 
 
 def boot_next(root):
+    return boot_next_node(root)[0]
+
+
+def block_on_esp(root):
     return uefi_node(root)[0]
 
 
@@ -21,7 +25,7 @@ def boot_next_on_raid(root):
     return mirrored(root)[0]
 
 
-MAKERS = (boot_next, boot_next_on_raid, with_plain_partition, with_members, allowed)
+MAKERS = (boot_next, boot_next_on_raid, block_on_esp, with_plain_partition, with_members, allowed)
 
 
 def give_back(node, grub):

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from tests.fakes.folder import folder_host
 from tests.unit.loaders.asked import against
-from tests.unit.loaders.efi_host import Firmware, arm, uefi_node
+from tests.unit.loaders.efi_host import Firmware, arm, boot_next_node
 from tests.unit.loaders.host_folder import OLD, SIMPLE
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
@@ -39,7 +39,7 @@ def good():
     """Make an armed host once: the candidate is booted once through BootNext."""
     root = Path(tempfile.mkdtemp(prefix="efi-host-")) / "root"
     root.mkdir()
-    node, _ = uefi_node(root)
+    node, _ = boot_next_node(root)
     arm(node)
     return root
 

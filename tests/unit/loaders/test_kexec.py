@@ -125,7 +125,7 @@ def test_whatever_else_forgets_is_taken_first(tmp_path):
     boot_once(grub)
     assert "own-block" in (tmp_path / "boot/trialboot/known-good.sh").read_text()
     # The other carrier's waits no more: one candidate is one start.
-    assert parse_environment((tmp_path / BLOCK).read_bytes()) == {"trialboot_once": ""}
+    assert not (tmp_path / BLOCK).exists()
 
 
 def with_kexec_tools(node):

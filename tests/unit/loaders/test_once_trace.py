@@ -2,7 +2,7 @@
 
 from tests.unit.answers import known
 from tests.unit.boot_hosts import EFIVARS, controlled_systemd_boot
-from tests.unit.loaders.efi_host import arm, uefi_node
+from tests.unit.loaders.efi_host import arm, boot_next_node
 from tests.unit.loaders.host_folder import SIMPLE, reached
 from tests.unit.loaders.test_boot_next import grub_takes
 from tests.unit.loaders.test_systemd_boot import NEW_ENTRY, install
@@ -49,7 +49,7 @@ def test_a_firmware_that_gets_an_older_memory_back_has_no_trace(tmp_path):
 
 
 def test_a_copy_of_grub_that_never_ran_has_left_the_one_shot(tmp_path):
-    node, firmware = uefi_node(tmp_path)
+    node, firmware = boot_next_node(tmp_path)
     arm(node)
     firmware.start()
     assert perhaps_lost(node.host, SIMPLE) == NOT_STARTED
@@ -59,7 +59,7 @@ def test_a_copy_of_grub_that_never_ran_has_left_the_one_shot(tmp_path):
 
 
 def test_a_copy_of_grub_that_ran_has_cleared_it(tmp_path):
-    node, firmware = uefi_node(tmp_path)
+    node, firmware = boot_next_node(tmp_path)
     arm(node)
     grub_takes(node)
     firmware.start()

@@ -51,6 +51,12 @@ def image_of(
     return _named(architecture.removable, files, architecture)
 
 
+def image_in(folder: str, files: Sequence[str], architecture: Architecture) -> Image | Unknown:
+    """Return the GRUB that is installed in a folder of the ESP, with its shim if it has one."""
+    shim, grub = (f"{folder}/{architecture.program(name)}" for name in ("shim", "grub"))
+    return _named(shim if shim.lower() in map(str.lower, files) else grub, files, architecture)
+
+
 def is_grub(file: str, architecture: Architecture) -> bool:
     """Return whether a program of the ESP is GRUB or its shim, judging by its name."""
     return file.rpartition("/")[2].lower() in map(architecture.program, _LOADERS)
@@ -112,6 +118,8 @@ def _named(file: str, files: Sequence[str], architecture: Architecture) -> Image
     if name.lower() == grub:
         return Image(folder, (name,))
     companions = [known.get(f"{folder}/{other}".lower(), "") for other in (grub, *others)]
+    if name.lower() == architecture.program("shim") and not companions[0]:
+        return Unknown(f"{start} has no {grub} beside it")
     return Image(folder, (name, *(other.rpartition("/")[2] for other in companions if other)))
 
 

@@ -27,6 +27,7 @@ _DECIDED_BY_BOOT: Final = (
     "root",
     "prefix",
     "cmdpath",
+    "fw_path",
     "grub_platform",
     "grub_cpu",
     "config_directory",

@@ -145,6 +145,7 @@ class _Follower:
             _ROOT: STARTED_FROM,
             "prefix": self.prefix,
             "cmdpath": here,
+            "fw_path": here,
             "config_directory": here,
         }
         run = Run(state, self._script, MENU, self._commands())

@@ -1,9 +1,12 @@
 """Carries one-shots by UEFI's BootNext, which starts a second copy of the host's own GRUB.
 
-GRUB distinguishes its copies by `$cmdpath`, the folder from which it was loaded: only the copy in
-EFI/trialboot finds `trial.env` in its own folder. The firmware deletes BootNext before it starts
-the entry, whatever /boot is on. The copy clears `trial.env` before it boots the entry: even if the
-firmware fails to delete BootNext, a candidate is not booted twice.
+GRUB distinguishes its copies by `$cmdpath` or `$fw_path`, the folder from which it was loaded:
+only the copy in EFI/trialboot finds `trial.env` in its own folder. The firmware deletes BootNext
+before it starts the entry, whatever /boot is on. The copy clears `trial.env` before it boots the
+entry: even if the firmware fails to delete BootNext, a candidate is not booted twice.
+
+Where two ESPs have one serial number, each boot may mount either. Our entry names the one that
+holds the one-shot, by its partition id.
 
 Where the ESP is on a RAID1, the entry starts the copy from one member. GRUB would write to that
 member only, so it clears nothing there, and everything depends on the firmware.
@@ -28,19 +31,20 @@ from trialboot.core.loaders.efi import (
     free_number,
     is_ours,
 )
-from trialboot.core.loaders.espimages import Image, image_of, read_by_firmware
+from trialboot.core.loaders.espimages import Image, read_by_firmware
 from trialboot.core.loaders.menu import BOOT_NEXT, NOT_STARTED
 from trialboot.host import efivariables
 from trialboot.host.files import make_folder, sync_folder, write_durably
 from trialboot.host.mounts import Mount, mount_of
 from trialboot.loaders.esps import (
+    find_image,
     is_on_array,
     is_read_from,
     members_of_esp,
     partitions_of,
-    programs_of,
 )
 from trialboot.loaders.firmware_entries import read_number, read_numbers, read_options
+from trialboot.loaders.found_disks import read_twin
 from trialboot.loaders.one_shots.own_block import against_partition
 from trialboot.loaders.one_shots.trial_block import ONCE, TrialBlock
 from trialboot.loaders.raising import known, naming
@@ -129,13 +133,11 @@ class BootNext(TrialBlock):
         """Return the variables of the block if the firmware starts a copy of GRUB that is current.
 
         A GRUB upgrade replaces its modules, so GRUB must be copied again before the copy may be
-        started. If the ESP is on a RAID, the disk of our entry may have left the array, and the
-        entry must then name another disk.
+        started. The partition of our entry may have left the ESP's RAID, or be the twin of the
+        mounted ESP; the entry must then name another one.
         """
         ours = self._our_next()
-        if ours is None or (
-            self.is_on_array and not is_read_from(self.host, self.folder, ours.partition)
-        ):
+        if ours is None or self._is_elsewhere(ours):
             return {}
         values = self.read()
         if isinstance(values, Unknown) or self._is_current(values.get(_SOURCE, "")):
@@ -159,10 +161,25 @@ class BootNext(TrialBlock):
         On a RAID GRUB leaves the block as it is, so our entry is the only evidence. Raises
         `OSError`.
         """
-        if not self.is_on_array:
-            return NOT_STARTED if self._is_not_started() else ""
-        has_lost = "the firmware has lost the entry that BootNext was to start"
-        return "" if self._own_entries() else has_lost
+        entries = self._own_entries()
+        if not entries and (self.is_on_array or read_twin(self.host, self.folder)):
+            return "the firmware has lost the entry that BootNext was to start"
+        if self.is_on_array:
+            return ""
+        if any(map(self._is_elsewhere, entries.values())):
+            return f"its one-shot was on another ESP than the one on {self.folder} now"
+        return NOT_STARTED if self._is_not_started() else super().why_perhaps_lost()
+
+    def has_lost(self) -> bool:
+        """Return whether the firmware has dropped a one-shot unstarted. Raises `OSError`."""
+        if self.is_on_array:
+            return self.has_entry() and not self._own_entries()
+        return self._is_not_started()
+
+    def _is_elsewhere(self, entry: LoadOption) -> bool:
+        """Return whether an entry starts from a partition that lacks what is written here."""
+        has_several = self.is_on_array or bool(read_twin(self.host, self.folder))
+        return has_several and not is_read_from(self.host, self.folder, entry.partition)
 
     def _is_not_started(self) -> bool:
         """Return whether BootNext is gone, and GRUB's copy has not cleared the one-shot.
@@ -172,18 +189,15 @@ class BootNext(TrialBlock):
         if self.is_on_array:
             return False
         try:
-            values = self.read()
-            return isinstance(values, dict) and bool(values.get(ONCE)) and not self._our_next()
+            return self.has_entry() and not self._our_next()
         except OSError:
             return False  # `read_once` reports the error
 
     def _our_next(self) -> LoadOption | None:
         """Return our entry if BootNext names it."""
         number = read_number(self.host, "BootNext")
-        for name, option in efivariables.options(self.host).items():
-            if boot_number(name) == number and isinstance(option, LoadOption) and is_ours(option):
-                return option
-        return None
+        entries = self._own_entries().items()
+        return next((option for name, option in entries if boot_number(name) == number), None)
 
     def _is_current(self, source: str) -> bool:
         """Return whether GRUB's copy still equals its original, in this folder of the ESP."""
@@ -212,8 +226,7 @@ class BootNext(TrialBlock):
         none = Unknown("no such entry")
         started = options.get(current, none) if isinstance(current, int) else none
         order = [options[number] for number in numbers if number in options]
-        files = programs_of(self.host, self.folder)
-        image = known(image_of(started, order, partitions, files, self.host.architecture))
+        image = known(find_image(self.host, self.folder, started, order, partitions))
         return image, read_by_firmware(started, order, partitions)
 
     def _partitions(self, mount: Mount) -> list[Partition]:
@@ -231,8 +244,10 @@ class BootNext(TrialBlock):
         folder = self.host.path(self.own_folder)
         return sorted(path.name for path in folder.iterdir()) if folder.is_dir() else []
 
-    def _own_entries(self) -> list[str]:
-        return [n for n, option in efivariables.options(self.host).items() if is_ours(option)]
+    def _own_entries(self) -> dict[str, LoadOption]:
+        """Return our entries, by the names of their variables."""
+        options = efivariables.options(self.host).items()
+        return {name: o for name, o in options if isinstance(o, LoadOption) and is_ours(o)}
 
     def why_taken(self) -> str:
         """Return a reason if another program, such as a firmware updater, has set BootNext.

@@ -3,6 +3,7 @@
 A one-shot applies to the next boot only, and that boot clears it.
 """
 
+from contextlib import suppress
 from typing import Final, TypeAlias
 
 from trialboot.core.errors import LoaderError
@@ -19,6 +20,7 @@ from trialboot.loaders.one_shots import efi_variable
 from trialboot.loaders.one_shots.boot_next import BootNext
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.loaders.one_shots.kexec import Kexec
+from trialboot.loaders.one_shots.lost import read_lost, record_lost
 from trialboot.loaders.one_shots.own_block import OwnBlock
 from trialboot.loaders.one_shots.raid_member import raid_members
 from trialboot.loaders.one_shots.trial_block import SET_IN_THIS_BOOT, TrialBlock
@@ -26,13 +28,15 @@ from trialboot.loaders.one_shots.trial_block import SET_IN_THIS_BOOT, TrialBlock
 OneShot: TypeAlias = EnvironmentBlock | TrialBlock
 """A carrier of one-shots: GRUB's own block, or one of ours."""
 _ESP: Final = ("/boot/efi", "/efi", "/boot")
+_HAS_LEFT: Final = "its one-shot was on a disk that has left its RAID"
 _IN_FOLDER: Final = {kind.kind: kind for kind in (BootNext, OwnBlock, Kexec)}
 
 
 def carrier_for(host: Host) -> OneShot | Unknown:
     """Return the first carrier that works, or Unknown with the reasons why none does.
 
-    Without a carrier, GRUB refuses each one-shot that it cannot clear (09_trialboot).
+    One that has lost a one-shot comes after all others. Without a carrier, GRUB refuses each
+    one-shot that it cannot clear (09_trialboot).
     """
     block = EnvironmentBlock(host)
     if why := block.against_default():
@@ -40,7 +44,8 @@ def carrier_for(host: Host) -> OneShot | Unknown:
     if not block.against():
         return block
     reasons: dict[str, None] = {}
-    for carrier in _others(host):
+    losses = {carrier: place for place, carrier in enumerate(read_lost(host))}
+    for carrier in sorted(_others(host), key=lambda each: losses.get(each.carrier, -1)):
         against = carrier.against()
         if not against:
             return carrier
@@ -91,10 +96,34 @@ def why_perhaps_lost(host: Host, menu: Menu, entry: EntryId) -> str:
     try:
         if menu.loader == SYSTEMD_BOOT:
             return efi_variable.why_perhaps_lost(host, entry)
-        carrier = _find(host, menu.carrier) if menu.carrier else None
-        return carrier.why_perhaps_lost() if carrier else ""
+        if menu.carrier is None:
+            return ""
+        carrier = _find(host, menu.carrier)
+        return carrier.why_perhaps_lost() if carrier else _HAS_LEFT
     except OSError as error:
         return f"whether it was booted cannot be read: {error.strerror}"
+
+
+def record_loss(host: Host, menu: Menu | Unknown) -> None:
+    """Record that the menu's carrier has lost a one-shot, if so, before the evidence is deleted.
+
+    A failure is ignored, because it must not prevent a rollback: the carrier is then used again.
+    """
+    if isinstance(menu, Menu) and menu.carrier:
+        with suppress(LoaderError, OSError):
+            carrier = _find(host, menu.carrier)
+            if carrier and carrier.has_lost():
+                record_lost(host, menu.carrier)
+
+
+def retire(host: Host, carrier: Carrier) -> None:
+    """Remove what a carrier has left, now that the menu no longer reads it.
+
+    A failure is ignored: the remains boot nothing, and disarming removes them or reports why not.
+    """
+    with suppress(LoaderError, OSError):
+        if found := _find(host, carrier):
+            found.remove()
 
 
 def _find(host: Host, carrier: Carrier) -> TrialBlock | None:
@@ -105,15 +134,17 @@ def _find(host: Host, carrier: Carrier) -> TrialBlock | None:
 
 
 def _others(host: Host) -> tuple[TrialBlock, ...]:
-    """Return the carriers besides GRUB's own block. Those that GRUB clears come first."""
-    by_firmware = [BootNext(host, folder) for folder in _ESP]
-    # An ESP, or a partition made for this.
+    """Return the carriers besides GRUB's own block; the one that depends on least comes first.
+
+    A block on a disk needs GRUB alone. The ESP is the last place for one, because the firmware and
+    other programs write there too. BootNext also needs the firmware and a second copy of GRUB.
+    """
     places = dict.fromkeys(mount.place for mount in known_mounts(host))
     folders = [place for place in places if place == "/efi" or place.startswith("/boot/")]
     return (
-        *(carrier for carrier in by_firmware if not carrier.is_on_array),
-        *(OwnBlock(host, folder) for folder in folders),
+        *(OwnBlock(host, folder) for folder in folders if folder not in _ESP),
         *raid_members(host),
-        *(carrier for carrier in by_firmware if carrier.is_on_array),
+        *(OwnBlock(host, folder) for folder in folders if folder in _ESP),
+        *(BootNext(host, folder) for folder in _ESP),
         Kexec(host),
     )

@@ -10,6 +10,7 @@ from trialboot.core.loaders.menu import OWN_BLOCK
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.mounts import Mount, device_kind, mount_of, udev_words
+from trialboot.loaders.found_disks import read_twin
 from trialboot.loaders.one_shots.trial_block import TrialBlock
 from trialboot.loaders.raising import known
 
@@ -41,6 +42,8 @@ class OwnBlock(TrialBlock):
             self._uuid()
         except LoaderError as error:
             return (str(error),)
+        if twin := read_twin(self.host, self.folder):
+            return (f"{twin} has the same UUID as {self.folder}: GRUB may find either",)
         return ()
 
     def words(self) -> Mapping[str, str]:

@@ -82,10 +82,14 @@ class RaidMember(TrialBlock):
             ours = SmallFat(serial, format_environment(values))
             write_boot_sectors(self.host, self.member, format_small_fat(ours))
 
+    def has_block(self) -> bool:
+        """Return whether the boot sectors are ours. Raises `OSError`."""
+        return self._read_ours() is not None
+
     def has_files(self) -> bool:
         """Return whether the boot sectors are ours, or cannot be read."""
         try:
-            return self._read_ours() is not None
+            return self.has_block()
         except OSError:
             return True
 

@@ -126,12 +126,16 @@ class TrialBlock(ABC):
         return self.host.exists(SET_IN_THIS_BOOT)
 
     def why_perhaps_lost(self) -> str:
-        """Return why a cleared one-shot may never have been booted; empty if it was.
+        """Return why a vanished one-shot may never have been booted; empty if it was.
 
-        GRUB clears it on disk before it starts anything, so a cleared block is the evidence.
-        Raises `OSError`.
+        GRUB clears it on disk before it starts anything, so a cleared block is the evidence. A
+        missing block is none. Raises `OSError`.
         """
-        return ""
+        return "" if self.has_block() else f"nothing is left of its one-shot in {self.place}"
+
+    def has_lost(self) -> bool:
+        """Return whether a one-shot was set here and a boot has passed it by. Raises `OSError`."""
+        return self.is_marked and self.has_entry() and not self.host.exists(SET_IN_THIS_BOOT)
 
     # --- the block --------------------------------------------------------------------------
 
@@ -148,6 +152,15 @@ class TrialBlock(ABC):
             # No mode: vfat has none, and refuses to set one.
             write_durably(path, format_environment(values), mode=None)
             checkpoint_journal(path.parent)
+
+    def has_block(self) -> bool:
+        """Return whether the block exists. Raises `OSError`."""
+        return self.host.path(self.place).is_file()
+
+    def has_entry(self) -> bool:
+        """Return whether the block names an entry. Raises `OSError`."""
+        values = self.read()
+        return isinstance(values, dict) and bool(values.get(ONCE))
 
     def has_files(self) -> bool:
         """Return whether our folder for the block exists."""

@@ -27,7 +27,13 @@ from trialboot.core.loaders.efi import (
     parse_order,
     partition_name,
 )
-from trialboot.core.loaders.espimages import Image, image_of, partition_of, read_by_firmware
+from trialboot.core.loaders.espimages import (
+    Image,
+    image_in,
+    image_of,
+    partition_of,
+    read_by_firmware,
+)
 
 END = b"\x7f\xff\4\0"
 GPT = Partition(number=1, start=2048, size=262144, signature=bytes(range(16)), is_gpt=True)
@@ -228,6 +234,15 @@ NONE = Unknown("none")
 def test_the_grub_of_this_boot_is_found(started, order, image):
     for partitions in ([GPT], [replace(GPT, signature=bytes(16)), GPT]):  # a RAID1 has two
         assert image_of(started, order, partitions, SIGNED, X86_64) == image
+
+
+def test_the_loader_of_a_folder_is_its_grub_with_or_without_shim():
+    shim, grub = "EFI/os/shimx64.efi", "EFI/os/grubx64.efi"
+    assert image_in("EFI/os", [shim, grub], X86_64) == Image(
+        "EFI/os", ("shimx64.efi", "grubx64.efi")
+    )
+    assert image_in("EFI/os", [grub], X86_64) == Image("EFI/os", ("grubx64.efi",))
+    assert "has no grubx64.efi beside it" in why_not(image_in("EFI/os", [shim], X86_64))
 
 
 def test_shim_on_the_removable_path_has_its_grub_beside_it():

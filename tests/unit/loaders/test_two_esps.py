@@ -1,0 +1,154 @@
+"""A rented server: all on RAID1, and two plain ESPs with one serial number.
+
+Each boot mounts either ESP. The removable path has shim and its fallback, but no GRUB.
+"""
+
+from pathlib import Path
+
+import pytest
+
+from tests.unit.loaders.efi_host import ESP, NETWORK, UDEV, Firmware, add_twin, arm
+from tests.unit.loaders.host_folder import SIMPLE, make_node, reached
+from trialboot.core.doctor.boot import against_order
+from trialboot.core.facts import Unknown
+from trialboot.core.loaders.efi import LoadOption, format_number, format_option, format_order
+from trialboot.core.loaders.grub import format_environment
+from trialboot.core.loaders.menu import KNOWN_GOOD
+from trialboot.loaders.firmware_order import read_boot_order
+from trialboot.loaders.one_shots.boot_next import BootNext
+from trialboot.loaders.one_shots.carriers import carrier_for, why_perhaps_lost
+from trialboot.loaders.one_shots.raid_member import RaidMember
+
+ESPS = {"sda1": "8:1", "sdb1": "8:17"}
+FILES = {
+    "BOOT/BOOTX64.EFI": "shim",
+    "BOOT/fbx64.efi": "fallback",
+    "BOOT/mmx64.efi": "mok",
+    "ubuntu/shimx64.efi": "shim",
+    "ubuntu/grubx64.efi": "grub",
+    "ubuntu/mmx64.efi": "mok",
+    "ubuntu/BOOTX64.CSV": "shimx64.efi,ubuntu,,",
+}
+BLOCK = "boot/efi/EFI/trialboot/trial.env"
+OLD_BYTES = b"old bytes"
+"""With these in the members' boot sectors, BootNext is the only carrier."""
+
+
+class Server:
+    """The network is first in the boot order; the removable path of sda1 has started it."""
+
+    def __init__(self, root: Path, mounted: str = "sda1", sectors: bytes = b"") -> None:
+        self.root, self.node, self.firmware = root, make_node(root), Firmware(root)
+        node = self.node
+        node.write("/proc/cmdline", "BOOT_IMAGE=/vmlinuz ro panic=10\n")
+        node.partition("sda1", "8:1", UDEV)
+        add_twin(node)
+        (root / "sys/class/block/sda1").symlink_to(root / "sys/dev/block/8:1")
+        for number, esp in enumerate(ESPS):
+            for name, content in FILES.items():
+                node.write(f"/{esp}/EFI/{name}", content)
+            member = esp.replace("1", "3")
+            node.partition(member, f"8:{number}3", f"E:ID_FS_UUID_SUB={number}b7a4f6e-1111\n")
+            node.write(f"/dev/{member}", "").write_bytes(sectors.ljust(8192, b"\0"))
+        node.array("md1", "9:1", members=("sda3", "sdb3"))
+        disk = LoadOption(description="UEFI OS", partition=ESP, file="/EFI/BOOT/BOOTX64.EFI")
+        self.firmware.put("Boot0001", NETWORK)
+        self.firmware.put("Boot0002", format_option(disk))
+        self.firmware.put("BootOrder", format_order([1, 2]))
+        self.firmware.put("BootCurrent", format_number(2))
+        self.mounted = ""
+        self.mount(mounted)
+
+    def mount(self, esp: str) -> None:
+        if self.mounted:
+            (self.root / "boot/efi").rename(self.root / self.mounted)
+        (self.root / esp).rename(self.root / "boot/efi")
+        self.mounted = esp
+        mounts = "22 1 9:1 / / rw - ext4 /dev/md1 rw\n"
+        mounts += f"24 22 {ESPS[esp]} / /boot/efi rw - vfat /dev/{esp} rw\n"
+        self.node.write("/proc/self/mountinfo", mounts)
+
+    def copies(self) -> dict[str, str]:
+        files = (self.root / BLOCK).parent.glob("*.[eE][fF][iI]")
+        return {file.name: file.read_text() for file in files}
+
+
+@pytest.mark.parametrize("after", ESPS)
+def test_a_raid_member_carries_the_one_shot_whichever_esp_is_mounted(tmp_path, after):
+    server = Server(tmp_path)
+    grub = arm(server.node)
+    assert isinstance(carrier_for(server.node.host), RaidMember)
+    server.mount(after)
+    assert reached(server.node) == SIMPLE
+    grub.remove()
+    assert not list(tmp_path.glob("sd?1/**/trialboot"))
+    assert set(server.firmware.entries()) == {"Boot0001", "Boot0002"}
+    assert not any((tmp_path / "dev/sda3").read_bytes())
+
+
+@pytest.mark.parametrize("mounted", ESPS)
+def test_boot_next_copies_the_grub_that_the_fallback_of_shim_leads_to(tmp_path, mounted):
+    server = Server(tmp_path, mounted, OLD_BYTES)
+    arm(server.node)
+    assert isinstance(carrier_for(server.node.host), BootNext)
+    assert server.copies() == {"shimx64.efi": "shim", "grubx64.efi": "grub", "mmx64.efi": "mok"}
+    assert reached(server.node) == SIMPLE
+
+
+@pytest.mark.parametrize(
+    ("missing", "why"),
+    [("grubx64.efi", "has no grubx64.efi beside it"), ("BOOTX64.CSV", "fbx64.efi chooses among")],
+)
+def test_a_shim_that_leads_to_no_grub_is_not_copied(tmp_path, missing, why):
+    server = Server(tmp_path, sectors=OLD_BYTES)
+    (tmp_path / "boot/efi/EFI/ubuntu" / missing).unlink()
+    found = carrier_for(server.node.host)
+    assert isinstance(found, Unknown)
+    assert why in found.why
+    assert "/dev/sdb1 has the same UUID as /boot/efi" in found.why
+
+
+@pytest.mark.parametrize("after", ESPS)
+@pytest.mark.parametrize("keeps_entry", [True, False])
+def test_a_candidate_that_never_started_has_not_failed(tmp_path, after, keeps_entry):
+    """The other ESP has the cleared block of an earlier trial."""
+    server = Server(tmp_path, sectors=OLD_BYTES)
+    grub = arm(server.node)
+    earlier = server.node.write("/sdb1/EFI/trialboot/trial.env", "")
+    earlier.write_bytes(format_environment({"trialboot_once": ""}))
+    server.firmware.start()
+    if not keeps_entry:
+        server.firmware.file("Boot0000").unlink()
+    server.mount(after)
+    assert why_perhaps_lost(server.node.host, grub.state(), SIMPLE)
+
+
+def test_a_block_that_grub_has_cleared_on_the_mounted_esp_proves_the_start(tmp_path):
+    server = Server(tmp_path, sectors=OLD_BYTES)
+    grub = arm(server.node)
+    server.firmware.start()
+    (tmp_path / BLOCK).write_bytes(format_environment({"trialboot_once": ""}))
+    assert why_perhaps_lost(server.node.host, grub.state(), SIMPLE) == ""
+
+
+def test_boot_next_is_removed_from_the_firmware_while_the_other_esp_is_mounted(tmp_path):
+    server = Server(tmp_path, sectors=OLD_BYTES)
+    grub = arm(server.node)
+    server.mount("sdb1")
+    for member in ("sda3", "sdb3"):
+        (tmp_path / "dev" / member).write_bytes(bytes(8192))
+    grub.boot_once(SIMPLE)
+    assert server.firmware.get("BootNext") is None
+    assert set(server.firmware.entries()) == {"Boot0001", "Boot0002"}
+    assert reached(server.node) == SIMPLE
+    grub.forget_once()
+    assert reached(server.node) == KNOWN_GOOD
+
+
+def test_doctor_leaves_the_network_first_in_the_boot_order(tmp_path):
+    order = read_boot_order(Server(tmp_path).node.host)
+    assert order is not None
+    row = against_order(order)
+    assert row is not None
+    assert "rescue system" in row.remedy
+    assert "efibootmgr" not in row.remedy
