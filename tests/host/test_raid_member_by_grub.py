@@ -13,6 +13,7 @@ from trialboot.core.formats.smallfat import SIZE, SmallFat, format_small_fat, pa
 from trialboot.core.loaders.grub import format_environment, parse_environment
 
 MENU = """\
+unset cmdpath
 set {variable}={folder}
 . {script}
 terminal_output console
