@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.boot_hosts import block, controlled_fedora, controlled_systemd_boot
-from tests.unit.loaders.efi_host import uefi_node
+from tests.unit.loaders.efi_host import boot_next_node
 from tests.unit.loaders.host_folder import Node, every_cut, make_node
 from tests.unit.loaders.test_kexec import ALL_ON_RAID, ALLOWED
 from tests.unit.loaders.test_own_block import raid_node
@@ -34,7 +34,7 @@ def grub_with_a_partition(root: Path) -> Host:
 
 
 def grub_with_boot_next(root: Path) -> Host:
-    return with_block(uefi_node(root)[0])
+    return with_block(boot_next_node(root)[0])
 
 
 def grub_with_kexec(root: Path) -> Host:
