@@ -19,6 +19,7 @@ from trialboot.core.doctor.examined import (
 )
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import GRUB_BLS, KNOWN_GOOD, SAVED, SYSTEMD_BOOT, Menu
+from trialboot.core.protection import FIRST_REBOOT
 from trialboot.core.words import Level
 
 _VARIABLE: Final = "the EFI variable LoaderEntryOneShot"
@@ -132,6 +133,8 @@ def known_good(host: Examined) -> DoctorRow:
         text = f"{kept.release} is not whole: {'; '.join(kept.damage)}"
         remedy = "systemctl restart trialbootd: it repairs what it can, or says why not"
         return lowers(text, remedy)
+    if host.provisional:
+        return note(f"provisional, and kept: {host.provisional}")
     return fine(f"{kept.release} is proven and kept, and its hashes match")
 
 
@@ -145,7 +148,7 @@ def _against_keeping(host: Examined) -> DoctorRow | None:
         text = f"no boot set of this host can be read, so none can be kept: {host.unread_wanted}"
         return blocks(text, "«trialboot next --now» reads them again")
     text = f"none: what runs now cannot be kept: {host.unread_running}"
-    return note(text, "reboot: the next boot is examined again")
+    return note(text, FIRST_REBOOT)
 
 
 def _not_kept(kept: Kept | None) -> DoctorRow:

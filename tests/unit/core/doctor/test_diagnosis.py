@@ -190,6 +190,7 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
         ({"kept": None, "unread_running": "two fit"}, Severity.NOTE, "cannot be kept: two fit"),
         ({"kept": None, "unread_wanted": "no kernel"}, Severity.NOTE, "none yet"),
         (UNREAD, Severity.FINE, "its hashes match"),
+        ({"provisional": "it has never booted"}, Severity.NOTE, "provisional, and kept: it has"),
         ({"kept": WHY}, Severity.UNKNOWN, "cannot be read"),
         (kept(pinned=False), Severity.NOTE, "not kept"),
         (kept(damage=WHY), Severity.UNKNOWN, "intact is not known"),
