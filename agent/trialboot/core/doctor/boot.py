@@ -126,6 +126,11 @@ def known_good(host: Examined) -> DoctorRow:
         return note("none: it needs a boot loader that trialboot can write")
     if kept is None or not kept.pinned:
         return _against_keeping(host) or _not_kept(kept)
+    return _pinned(host, kept)
+
+
+def _pinned(host: Examined, kept: Kept) -> DoctorRow:
+    """Judge the known-good that is the boot loader's default."""
     if isinstance(kept.damage, Unknown):
         text = f"{kept.release} is kept; whether it is intact is not known: {kept.damage.why}"
         return unknown(text, _ask_root(host))
