@@ -53,8 +53,8 @@ class SlowChecks:
         self, others: tuple[Check, ...], cluster: ClusterView | Unknown | None = None
     ) -> tuple[Check, ...]:
         """Return their last answers; run them first if they are due and have not passed yet."""
-        due = all(check.answer is CheckAnswer.PASS or check.waits for check in others)
-        waiting = any(check.waits for check in others)
+        due = all(check.answer is CheckAnswer.PASS or _is_awaited(check) for check in others)
+        waiting = any(map(_is_awaited, others))
         passed = self._last and all(check.answer is CheckAnswer.PASS for check in self._last)
         if due and (not passed or (self._was_waiting and not waiting)):
             operator = operator_check(operatorchecks.gather(self._host))
@@ -101,6 +101,14 @@ class SlowChecks:
         )
         reasons = (*why, *check.reasons)
         return replace(check, answer=CheckAnswer.NO_VERDICT, reasons=reasons, broken=silent)
+
+
+def _is_awaited(check: Check) -> bool:
+    """Return whether a check only waits for pods, or for an agent to have run long enough.
+
+    The settling time begins with the first answers of the slow checks, so they do not wait.
+    """
+    return check.waits or (check.may_recover and check.answer is CheckAnswer.NO_VERDICT)
 
 
 def _with_untried(check: Check, proof: Proof | Unknown | None, asked: Prove) -> Check:

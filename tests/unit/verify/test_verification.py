@@ -253,6 +253,8 @@ WAITS: Final = Check(name="pods", answer=CheckAnswer.NO_VERDICT, waits=True)
         ((PASSES,), True),
         ((PASSES, WAITS), True),  # a node on trial is drained: no pod may come
         ((replace(WAITS, waits=False),), False),
+        ((replace(WAITS, waits=False, may_recover=True),), True),  # an agent has just started
+        ((Check(name="agents", answer=CheckAnswer.FAIL, may_recover=True),), False),
         ((PASSES, Check(name="links", answer=CheckAnswer.FAIL)), False),
     ],
 )

@@ -24,6 +24,7 @@ from tests.unit.core.verify import (
     test_hostpromises,
     test_incidents,
     test_moves,
+    test_moving_addresses,
     test_reach,
     test_routes,
     test_running,
@@ -66,6 +67,8 @@ LEAST = 1300
 Row = Callable[[], None]
 
 EQUIVALENT: dict[str, str] = {
+    "route_summary.moving_prefixes: one.link in links and one not in virtual -> one not in "
+    "virtual": "the same, only slower",
     "clusterpromises.cluster_promises: 'the API server has no report of this boot' -> ''": "the "
     "reason is not shown: the old lines are kept",
     "datapath.roles: ', ' -> ''": "the state is compared with itself and not shown",
@@ -92,7 +95,7 @@ def _unknown_cni() -> None:
 TABLES = (
     test_false_alarms, test_incidents, test_moves, test_reach, test_routes, test_running,
     test_verdict, test_answers, test_earlier, test_amendments, test_work, test_hostchecks,
-    test_hostpromises,
+    test_hostpromises, test_moving_addresses,
 )  # fmt: skip
 
 
