@@ -16,6 +16,8 @@ BUILT_APART: Final = "and built apart from the kernel"
 _ENFORCED: Final = ("MODULE_SIG_FORCE", "y")
 # All modules for CPU features match the CPU's one alias, so it identifies no driver.
 _CPU: Final = "cpu:"
+# A live patch is built for one kernel, and no other needs it.
+_LIVE_PATCHES: Final = ("lkp_", "kpatch_", "livepatch_")
 
 
 def module_changes(
@@ -75,6 +77,7 @@ def _gone(
     answers = _modules_by_alias(after.modules.drivers)
     unloaded = [Module(name=name) for name in sorted({*for_work} - {*map(file_name, loaded)})]
     missing = [one for one in (*loaded, *unloaded) if there.isdisjoint({one.name, file_name(one)})]
+    missing = [one for one in missing if not one.name.startswith(_LIVE_PATCHES)]
     merged_into = {module.name for module in missing if MERGED.get(module.name) in there}
     libraries = _libraries(missing, there | merged_into)
     rows = []

@@ -91,6 +91,12 @@ def test_the_same_boot_set_changes_nothing() -> None:
     assert rows(BEFORE, replace(USE, modules=BLIND)) == []
 
 
+@pytest.mark.parametrize("name", ["lkp_Ubuntu_5_15_0_160_170_generic_113", "kpatch_5_14_0_1_1"])
+def test_live_patch_is_not_missing_from_the_next_kernel(name: str) -> None:
+    patched = replace(USE, modules=(NIC, VXLAN, SOUND_CARD, Module(name=name, references=1)))
+    assert rows(NEXT, patched) == rows(NEXT)
+
+
 # --- kernel, initrd, command line ---------------------------------------------------------------
 
 
