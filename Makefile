@@ -101,7 +101,8 @@ bench: set-up  ## what trialboot costs, compared with its peers: a table, and bu
 fleet: set-up  ## a bad and a good update on 200 simulated nodes, whoever reboots them: a table, and build/fleet.json
 	@$(RUN) -m tests.fleet
 
-deb: set-up  ## the Debian package, into build/
+deb:  ## the Debian package, into build/; installs only what building needs
+	@packaging/install-build-depends
 	@packaging/build-deb build
 
 rpm: set-up  ## the package for rpm systems, into build/
