@@ -76,6 +76,7 @@ test-long: set-up  ## several hours, before each release: one bad update on two 
 	$(STORIES) -m "vm and long" tests/vm/test_stories.py tests/vm/test_package_stories.py tests/vm/test_rehearsals.py
 	$(STORIES) -m vm tests/vm/test_fleet_story.py tests/vm/test_upgrade_story.py tests/vm/test_release_upgrade_story.py tests/vm/test_ubuntu_story.py tests/vm/test_language_story.py tests/vm/test_boot_stories.py tests/vm/test_drill_story.py tests/vm/test_dracut_story.py tests/vm/test_kexec_trial.py tests/vm/test_secure_boot.py tests/vm/test_firmware_stories.py tests/vm/test_raid_story.py tests/vm/test_doctor.py tests/vm/test_boot_loader_story.py tests/vm/test_menu_on_the_esp.py tests/vm/test_installed_again.py tests/vm/test_systemd_boot.py tests/vm/test_lost_one_shots.py
 	$(STORIES) -m "vm and long" tests/vm/test_hosts.py tests/vm/test_matrix.py
+	TRIALBOOT_GUESTS="bookworm trixie" $(STORIES) -m vm tests/vm/test_carriers_under_uefi.py
 	$(MAKE) test-arm
 	$(RUN) -m tests.system.roots
 	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and long" tests/system

@@ -80,7 +80,7 @@ class BootOrder:
     server_before: str = ""
     """A network entry that precedes this boot's entry, and got no answer this time."""
     put_first: str = ""
-    """The boot order with this boot's entry first, for efibootmgr."""
+    """The boot order with this boot's entry before all other disks, for efibootmgr."""
     other_esp: str = ""
     """A later entry, with a GRUB on an ESP that is not mounted."""
 
