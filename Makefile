@@ -58,9 +58,10 @@ test-cluster: set-up  ## a real Kubernetes cluster in containers: a good update,
 
 images test-stories: export TRIALBOOT_GUESTS = bookworm trixie
 
-# The stories build their disk images themselves if this has not run.
+# The stories and the cluster build their images themselves if this has not run.
 images: set-up
 	$(RUN) -m tests.vm.image
+	$(RUN) -m tests.system.cluster.images
 
 test-stories: set-up
 	$(STORIES) -m "vm and not long" -k "good_upgrade and trixie or incident_goes_back and bookworm or test_rehearsals and bookworm" tests/vm/test_stories.py tests/vm/test_rehearsals.py

@@ -1,4 +1,8 @@
-"""The images of the cluster's pods, each one layer made of files of this machine."""
+"""The images of the cluster's pods, each one layer made of files of this machine.
+
+``python3 -m tests.system.cluster.images`` makes them, and all else that a cluster takes from the
+cache.
+"""
 
 import hashlib
 import io
@@ -11,7 +15,10 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+import pytest
+
 from tests.system import kubeserver, roots
+from tests.system.cluster import nodes
 from tests.system.madeonce import made_once
 from tests.vm import command
 
@@ -40,8 +47,9 @@ _IPTABLES_NAMES: Final = (
 )
 
 
-def layers(root: Path) -> dict[str, Path]:
-    """Return each image's layer by the image's name; iptables comes from a Debian root."""
+def layers() -> dict[str, Path]:
+    """Return each image's layer by the image's name; iptables comes from the nodes' Debian."""
+    root = nodes.debian()
     made_of = (Path(__file__).read_text(), root.name, kubeserver.folder().name)
     key = hashlib.sha256("\0".join(made_of).encode()).hexdigest()[:16]
     folder = made_once(f"pod-images-{key}", partial(_make, root))
@@ -97,3 +105,10 @@ def _pack(layer: Path, files: Mapping[str, bytes | str]) -> None:
             else:
                 entry.size = len(content)
                 archive.addfile(entry, io.BytesIO(content))
+
+
+if __name__ == "__main__":
+    try:
+        print(*layers().values(), sep="\n")
+    except pytest.skip.Exception as skipped:
+        print(f"tests.system.cluster.images: {skipped}")

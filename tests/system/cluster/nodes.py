@@ -52,6 +52,10 @@ def number_of(name: str) -> int:
     return 10 + int(name.removeprefix("n"))
 
 
+def pod_network_of(name: str) -> str:
+    return f"10.244.{number_of(name)}.0/24"
+
+
 @contextmanager
 def joined(
     original: Path,
@@ -64,10 +68,6 @@ def joined(
 ) -> Iterator[Node]:
     """Boot a copy of the template as a node of a cluster, named as its folder."""
     name, number = folder.name, number_of(folder.name)
-    pods = f"10.244.{number}.0/24"
-    node_object = {"metadata": {"name": name}, "spec": {"podCIDR": pods}}
-    status, answer = server.ask("POST", "/api/v1/nodes", node_object)
-    assert status == 201, answer
     with clusternode.copied(original, folder) as place:
         server.keys.issue_node(name, name=name)
         kubelet.install(place, server.keys, server.url, name=name)
@@ -76,7 +76,8 @@ def joined(
         peers = " ".join(str(number_of(other)) for other in others)
         network = f'OWN={number}\nOTHERS="{peers}"\nTUNNEL={"yes" if tunnel else "no"}\n'
         write(place, "etc/default/pod-network", network)
-        write(place, "etc/cni/net.d/10-bridge.conflist", _bridge(pods, 1450 if tunnel else 1500))
+        bridge = _bridge(pod_network_of(name), 1450 if tunnel else 1500)
+        write(place, "etc/cni/net.d/10-bridge.conflist", bridge)
         (folder / "containerd").mkdir()
         options = (
             f"--bind={folder / 'containerd'}:{_NOT_ON_OVERLAY}",

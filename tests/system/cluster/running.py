@@ -2,9 +2,9 @@
 
 import json
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
-from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -24,6 +24,8 @@ STEADY: Final = "n4"
 _WORKLOADS: Final = Path(__file__).with_name("workloads.yaml")
 _BOARD: Final = "/api/v1/namespaces/trialboot-system/configmaps/trialboot-fleet"
 _MERGE: Final = {"Content-Type": "application/merge-patch+json"}
+_ON_EACH_NODE: Final = ("kube", "agent", "keeper")
+"""The first words of the names of the DaemonSets' pods, and of the static one."""
 _PAUSES: Final = 7
 _LOOK_SECONDS: Final = 1.0
 
@@ -67,10 +69,17 @@ class Cluster:
     def wait_until_settled(self) -> None:
         """Wait until all pods are ready, and each node has learned its contract with them."""
         self.wait("all pods are ready", self.all_pods_are_ready)
+        members = self.nodes.values()
+        self.wait("all have a known-good", lambda: all(n.state().get("pinned") for n in members))
+        # The first verification began before the pods were there, and has not learned them.
         since = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
-        for name, node in self.nodes.items():
-            self.wait(f"{name} has a known-good", lambda node=node: node.state().get("pinned"))
-            self.wait(f"{name} has a contract", partial(self._renew_contract, name, since))
+        pending = set(self.nodes)
+
+        def have_learned() -> bool:
+            pending.difference_update([n for n in pending if self._renew_contract(n, since)])
+            return not pending
+
+        self.wait("all have learned their contract", have_learned)
 
     def reset(self) -> None:
         """Bring back the default settings, and wait until all pods are ready."""
@@ -207,11 +216,11 @@ class Cluster:
         return set(self.nodes[name].machine.try_run((f"{TOOLS}/try-from-pod", steady))[1].split())
 
     def all_pods_are_ready(self) -> bool:
-        """Tell whether each controller has all its pods, and all pods are ready."""
-        sets = [one["status"] for one in self.get("/apis/apps/v1/daemonsets")["items"]]
-        return all(one.get("numberReady") == len(self.nodes) for one in sets) and all(
-            map(is_ready, self.pods())
-        )
+        """Tell whether each node has its own pods, and all pods are ready."""
+        pods = self.pods()
+        kinds = Counter(pod["metadata"]["name"].partition("-")[0] for pod in pods)
+        are_there = all(kinds[kind] == len(self.nodes) for kind in _ON_EACH_NODE)
+        return are_there and all(map(is_ready, pods))
 
     # --- what is told when a test fails
 
@@ -268,7 +277,7 @@ def cluster(
     """
     with ExitStack() as stack:
         switch = stack.enter_context(Switch())
-        registry = Registry(switch, images.layers(nodes.debian()))
+        registry = Registry(switch, images.layers())
         registry.start()
         stack.callback(registry.stop)
         server = stack.enter_context(control_plane(folder, switch))
@@ -282,6 +291,12 @@ def cluster(
             members[name] = stack.enter_context(node)
         made = Cluster(folder, server, registry, members)
         made.set_board(soak="0")
+        made.wait(
+            "all nodes have registered",
+            lambda: len(made.get("/api/v1/nodes")["items"]) == len(names),
+        )
+        for name in names:
+            made.patch(f"/api/v1/nodes/{name}", {"spec": {"podCIDR": nodes.pod_network_of(name)}})
         made.wait(
             "all nodes are Ready",
             lambda: all(made.condition(name, "Ready")[0] == "True" for name in names),

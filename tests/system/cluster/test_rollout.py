@@ -3,6 +3,7 @@
 import pytest
 
 from tests.system import toys
+from tests.system.cluster import faults
 from tests.system.cluster.running import TRYING, Cluster
 
 ON_TRIAL = ("Unknown", "TrialRunning")
@@ -75,3 +76,24 @@ def test_node_that_is_drained_during_its_trial_stays_cordoned(cluster: Cluster) 
     cluster.wait("it has told so", lambda: cluster.has_told_the_cluster("n3"))
     assert cluster.is_cordoned("n3")
     cluster.uncordon("n3")
+
+
+@pytest.mark.long
+def test_bad_update_takes_one_node_and_the_others_remember(cluster: Cluster) -> None:
+    bad, second = cluster.new_release(), cluster.nodes["n2"]
+    old = {name: cluster.nodes[name].state()["known_good"]["release"] for name in ("n1", "n2")}
+    for name in ("n1", "n2"):
+        cluster.install(name, faults.kernel_with(faults.NO_CONTAINER_STARTS, bad))
+    cluster.reboot_by_kured("n1")
+    cluster.wait("n1 went back", lambda: cluster.booted["n1"] == [bad, old["n1"]], timeout=300)
+    cluster.start_kured("n1")
+    cluster.wait("the board has it", lambda: cluster.said("n1").get("is") == "worse")
+
+    cluster.install("n1", toys.kernel(cluster.new_release()))
+    cluster.reboot_by_kured("n1")
+    cluster.wait("n1 tries another", lambda: cluster.said("n1").get("is") == "trying")
+    cluster.reboot("n2")
+    assert second.booted.release == old["n2"]
+    cluster.start_kured("n1")
+    cluster.wait("n2 is sound", lambda: cluster.outcome("n2") == "sound")
+    cluster.wait("n2 remembers", lambda: waits_for_n1(cluster, "n2"))

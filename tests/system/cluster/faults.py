@@ -1,0 +1,90 @@
+"""Faults of a node, as scripts that a toy package brings and the node's boot plays."""
+
+from dataclasses import dataclass, replace
+from typing import Final
+
+from tests.system import toys
+from tests.system.clusternode import TOOLS
+from tests.system.switch import SERVER
+from tests.system.toys import Toy
+
+_FOLDER: Final = "usr/share/toy-faults"
+
+
+@dataclass(frozen=True)
+class Fault:
+    """What is played, and what a pod of the node then finds broken (`try-from-pod`)."""
+
+    script: str
+    breaks: frozenset[str] = frozenset()
+
+
+def _untracked(match: str) -> str:
+    """Return a script after which no NAT applies to these packets, from pods or from the node."""
+    chains = ("PREROUTING", "OUTPUT")
+    return "\n".join(f"iptables -t raw -A {chain} {match} -j NOTRACK" for chain in chains)
+
+
+def _dropped(match: str) -> str:
+    return f"iptables -t raw -A PREROUTING -i eth0 {match} -j DROP"
+
+
+def _refused_by_runc(pattern: str) -> str:
+    """Return a script after which no container starts whose specification matches."""
+    return (
+        f"echo '{pattern}' >/run/played/faults/runc\n"
+        "mount -t tmpfs tmpfs /usr/local/sbin\n"
+        f"cp {TOOLS}/refusing-runc /usr/local/sbin/runc"
+    )
+
+
+_NO_SERVICES: Final = frozenset({"service", "dns"})
+_NO_POD: Final = frozenset({"pod"})
+_TUNNEL: Final = "-p udp --dport 4789"
+
+NONE: Final = Fault("")
+SERVICES_DEAD: Final = Fault(_untracked("-d 10.96.0.0/16"), _NO_SERVICES)
+RULES_REFUSED: Final = Fault(
+    "echo 'Warning: Extension statistic revision 0 not supported, missing kernel module?'"
+    " >/run/played/faults/iptables-restore",
+    _NO_SERVICES,
+)
+DNS_DEAD: Final = Fault(
+    "\n".join(_untracked(f"-p {protocol} --dport 53") for protocol in ("udp", "tcp")),
+    frozenset({"dns"}),
+)
+MASQUERADING_DEAD: Final = Fault(
+    # The rule is in place, and no packet gets to it.
+    "iptables -t nat -I POSTROUTING -s 10.244.0.0/16 ! -d 10.244.0.0/16 -j ACCEPT",
+    frozenset({"way-out"}),
+)
+OTHER_NODES_DEAD: Final = Fault(
+    f"{_dropped(_TUNNEL)}\n{_dropped('-s 10.244.0.0/16')}",
+    _NO_SERVICES | {"other-node", "full-mtu"},
+)
+LARGE_FRAMES_DROPPED: Final = Fault(
+    _dropped(f"{_TUNNEL} -m length --length 1281:65535"), frozenset({"full-mtu"})
+)
+NO_CONTAINER_STARTS: Final = Fault(_refused_by_runc('container-type":"container"'), _NO_POD)
+NO_SANDBOX_STARTS: Final = Fault(_refused_by_runc('"path":"(/var)?/run/netns/'), _NO_POD)
+NOT_READY: Final = Fault(
+    # The runtime finds no network, and the kubelet reports that. The files are still on the host.
+    "mkdir -p /run/systemd/system/containerd.service.d\n"
+    "printf '[Service]\\nTemporaryFileSystem=/etc/cni/net.d\\n'"
+    " >/run/systemd/system/containerd.service.d/no-network.conf\n"
+    "systemctl daemon-reload",
+    _NO_POD,
+)
+CARDS_GONE: Final = Fault("rm /run/toy-cards/*")
+CUT_OFF: Final = Fault(_dropped(f"-s {SERVER}"), _NO_POD)
+
+
+def kernel_with(fault: Fault, release: str) -> Toy:
+    """Make a kernel's package under whose kernel, and no other, a node has a fault."""
+    kernel = toys.kernel(release)
+    return replace(kernel, files={**kernel.files, f"{_FOLDER}/{release}": fault.script})
+
+
+def userspace_with(fault: Fault) -> Toy:
+    """Make a package with which a node has a fault from its next boot on, under any kernel."""
+    return Toy("toy-firewall", files={f"{_FOLDER}/userspace": fault.script})
