@@ -42,6 +42,7 @@ from trialboot.core.verify.running import (
     process_check,
     refusals_of_missing,
     unit_check,
+    unquoted_refusals,
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, check_of, is_idle
 from trialboot.core.words import Outcome, Phase
@@ -135,7 +136,8 @@ def verify(
         gone = missing_modules(contract, seen.modules) if isinstance(contract, Contract) else ()
         modules = (f"module {name} was loaded and is not" for name in gone)
         splats = (f"the kernel wrote: {line}" for line in read_splats(host))
-        verdict = replace(verdict, evidence=(*verdict.evidence, *modules, *splats))
+        logged = unquoted_refusals(seen.cni, verdict.reasons)
+        verdict = replace(verdict, evidence=(*verdict.evidence, *logged, *modules, *splats))
     if verdict.outcome is Outcome.WORSE:
         verdict = replace(verdict, refused_programs=_refused_programs(host, verdict))
     return Judgement(boot=host.boot_id(), at=host.moment(), verdict=verdict), seen

@@ -197,6 +197,17 @@ def refusals_of_missing(checks: Sequence[Check], cni: Cni) -> tuple[str, ...]:
     )
 
 
+def unquoted_refusals(cni: Cni, reasons: Sequence[str]) -> tuple[str, ...]:
+    """Return the agents' refusals that no reason quotes. One that has ended may still explain."""
+    logged = (
+        f"{agent.name} logged: {line}"
+        for agent in or_empty(cni.agents)
+        for line in agent.refusals
+        if not any(line in reason for reason in reasons)
+    )
+    return tuple(dict.fromkeys(logged))
+
+
 def _own_programs(agent: str, programs: Iterable[str]) -> set[str]:
     own = {profile.name for profile in PROFILES if agent in profile.agents}
     return {program for program in programs if owner_of(program) in own}

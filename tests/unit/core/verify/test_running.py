@@ -24,6 +24,7 @@ from trialboot.core.verify.running import (
     process_check,
     refusals_of_missing,
     unit_check,
+    unquoted_refusals,
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer
 
@@ -302,3 +303,9 @@ def test_the_agent_of_a_known_cni_is_waited_for_where_nothing_was_learned(name: 
     assert found.waits == bool(missing)
     assert found.answer is (CheckAnswer.NO_VERDICT if missing else CheckAnswer.PASS)
     assert bool(found.idle) == (not or_empty(cni.agents))
+
+
+def test_a_refusal_that_no_reason_quotes_is_evidence() -> None:
+    proxy = Agent(name="kube-proxy", age=99.0, restarts=0, image="", refusals=("old", "quoted"))
+    cni = Cni(configuration=None, agents=(proxy, proxy))
+    assert unquoted_refusals(cni, ("no DNS", "it said: quoted")) == ("kube-proxy logged: old",)
