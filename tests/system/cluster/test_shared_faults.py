@@ -37,17 +37,9 @@ def is_in_service(cluster: Cluster, name: str) -> bool:
     return cluster.outcome(name) == "sound" and not cluster.is_cordoned(name)
 
 
-def test_shared_fault_of_the_node_strands_it_and_names_the_other_package(trials) -> None:
-    trial = trials["n1"]
-    assert trial.booted == [trial.release, trial.known_good]
-    assert (trial.state["phase"], trial.control) == ("stranded", "node")
-    assert PACKAGE in trial.why
-    assert trial.state["brought"] is None
-    assert trial.is_cordoned
-
-
-def test_shared_fault_that_may_lie_elsewhere_leaves_the_node_in_service(trials) -> None:
-    trial = trials["n2"]
+@pytest.mark.parametrize("name", ["n1", "n2"], ids=["cards-gone", "dns-dead"])
+def test_shared_fault_is_not_laid_to_the_kernel_and_leaves_no_cordon(trials, name: str) -> None:
+    trial = trials[name]
     assert trial.booted == [trial.release, trial.known_good]
     assert (trial.state["phase"], trial.control) == ("recovered", "elsewhere")
     assert PACKAGE in trial.why

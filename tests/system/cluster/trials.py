@@ -144,7 +144,10 @@ def _has_told(cluster: Cluster, name: str, said_before: Mapping[str, object]) ->
     """Tell whether the board has a new result of a node, and its Node object is up to date."""
     said = cluster.said(name)
     has_result = said != said_before[name] and said.get("is") not in {"trying", "next"}
-    return has_result and cluster.has_told_the_cluster(name)
+    # With the gate open, a fault that lies elsewhere leaves the board as it was.
+    failures = cluster.nodes[name].state().get("condemned") or [{}]
+    is_excused = cluster.outcome(name) == "worse" and failures[-1].get("control") == "elsewhere"
+    return (has_result or is_excused) and cluster.has_told_the_cluster(name)
 
 
 def _record_end(cluster: Cluster, trial: Trial) -> None:
