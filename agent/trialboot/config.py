@@ -33,7 +33,9 @@ active proof.
 """
 _MIN_INTERVAL_SECONDS: Final = 1.0
 """In seconds. Each sample reads netlink, systemd and the journal, so more only load the node."""
+_DAY: Final = 86400.0
 _LIMITS: Final[Mapping[str, tuple[float, float]]] = {
+    "boot.probation_days": (0.0, 365.0),
     "verify.minimum_settle_seconds": (0.0, _MAX_VERIFY_SECONDS),
     "verify.settle_seconds": (0.0, _MAX_VERIFY_SECONDS),
     "verify.deadline_seconds": (0.0, _MAX_VERIFY_SECONDS),
@@ -86,6 +88,8 @@ class Boot:
     least_protection: Least = Least.USERSPACE_ONLY
     by_kexec: bool = False
     """If this host has no one-shot, the reboot starts the candidate by kexec."""
+    probation_days: float = 7.0
+    """For how long after its blessing crashes bring the previous known-good back."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -172,6 +176,7 @@ class Config:
             armed=self.mode is Mode.ARMED,
             unsure_rolls_back=self.verify.unsure is Unsure.ROLL_BACK,
             cordon_at_rest=self.verify.cordon_at_rest,
+            probation_seconds=self.boot.probation_days * _DAY,
         )
 
 

@@ -66,6 +66,20 @@ groups:
             Stop its rollout: each further node that reboots into it is likely to fail as well.
           runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootreleasefails
 
+      - alert: TrialbootCrashOnProbation
+        expr: |
+          (trialboot_probation_crashes > 0)
+          * on (cluster, job, instance) group_left (known_good) trialboot_info
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has crashed on a newly accepted kernel"
+          description: >-
+            Kernel {{ $labels.known_good }} passed its trial on {{ $labels.instance }}, and has since
+            panicked or been reset by the watchdog. If it keeps crashing, the node goes back to the
+            boot set before it.
+          runbook_url: file:///usr/share/doc/trialboot/alerts.md#trialbootcrashonprobation
+
       - alert: TrialbootStranded
         expr: |
           (trialboot_phase{phase="stranded"} == 1)

@@ -15,7 +15,7 @@ from trialboot.core.fleet.board import Asked, Membership
 from trialboot.core.loaders.menu import GRUB, SYSTEMD_BOOT, Menu, MenuEntry, wanted_entry
 from trialboot.core.protection import Protection
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.values import Decision, Trial, default_of
 from trialboot.core.verify.loadtest import LoadTest, Manifest, untried_objects
 from trialboot.core.words import Answer
 from trialboot.host.door import Host
@@ -30,6 +30,7 @@ from trialboot.nextboot.contract import read_why_no_trial
 from trialboot.nextboot.outlook import read_outlook_now
 from trialboot.nextboot.rehearsed import has_qemu
 from trialboot.readers import safeguards
+from trialboot.readers.crashes import read_keepers
 from trialboot.verify import loadtest
 from trialboot.writers import aptprotection, localfiles, store
 
@@ -86,6 +87,7 @@ def examine(host: Host) -> Examined:
         ),
         untried=_untried(host),
         drill=LastDrill(at=last.at, survived=last.survived, text=last.text) if last else None,
+        keepers=read_keepers(host),
         no_trial=read_why_no_trial(host) if os.geteuid() == 0 else None,
     )
 
@@ -135,7 +137,7 @@ def _wanted(host: Host, menu: Menu | Unknown) -> MenuEntry | Unknown:
 
 
 def _kept(trial: Trial, outlook: Outlook | Unknown) -> Kept | None:
-    good = trial.known_good
+    good = default_of(trial)
     if good is None:
         return None
     return Kept(

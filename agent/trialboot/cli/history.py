@@ -12,11 +12,14 @@ from trialboot.cli.verdictreport import NO_PERMISSION
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.timestamp import Timestamp
+from trialboot.core.trial.bootend import BootEnd, Ending
 from trialboot.core.trial.history import History, PastBoot
 from trialboot.core.trial.pasttrial import bad_verdict
 from trialboot.core.words import Outcome, read_as
 from trialboot.host.door import Host
+from trialboot.report.crashes import end_of
 from trialboot.report.historyfile import read_history
+from trialboot.writers import store
 
 NARROWEST: Final = 80
 DIGITS: Final = 4
@@ -33,7 +36,10 @@ def history(host: Host, *, as_json: bool) -> int:
     """Print the history of this node. Raises `HostError` if it cannot be read."""
     boots = known_history(host)
     lines = history_lines(boots, host.now(), max(width_of(sys.stdout), NARROWEST))
-    print_answer(lines, history_json(boots), for_tools=as_json)
+    record = store.load_ends(host)
+    ends = record.ends[::-1] if record else ()
+    values = {**history_json(boots), "ends": [end_of(end) for end in ends]}
+    print_answer([*lines, *end_lines(ends, host.now())], values, for_tools=as_json)
     return 0
 
 
@@ -106,6 +112,20 @@ def history_lines(boots: History, now: datetime, width: int) -> list[str]:
         *_time_lines(boots),
         *(["", _AWAY, *away] if away else []),
     ]
+
+
+def end_lines(ends: Sequence[BootEnd], now: datetime) -> list[str]:
+    """Return a line for each boot that ended without a shutdown, and the number of the others."""
+    if not ends:
+        return []
+    abrupt = [end for end in ends if end.how is not Ending.ORDERLY]
+    orderly = f"Of the last {len(ends)} boots, {len(ends) - len(abrupt)} ended with a shutdown"
+    rows = (
+        f"  {_when(end.at, now)}  {end.boot[:DIGITS] or '-':{DIGITS}}  {end.release}  {end.how}"
+        f"{', in a drill' if end.on_purpose else ''}"
+        for end in abrupt
+    )
+    return ["", f"{orderly}; the others:" if abrupt else f"{orderly}.", *rows]
 
 
 def _row(past: PastBoot, now: datetime, digits: int, width: int) -> tuple[str, ...]:

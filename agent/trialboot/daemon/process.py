@@ -323,6 +323,8 @@ class Daemon:
                 armed=runner.mode is Mode.ARMED,
             ),
             transactions=snapshots.runs.journal,
+            ends=store.load_ends(self._host),
+            probation_seconds=runner.probation_seconds,
             last_sound_start=runner.last_sound_start,
             asked=self._fleet.asked,
             is_member=self._fleet.is_member,

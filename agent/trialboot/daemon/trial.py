@@ -125,6 +125,11 @@ class TrialRunner:
         """When the last sound boot before a failed trial began, as `View` needs it."""
         return read_last_sound_start(self._host, self.decision.trial)
 
+    @property
+    def probation_seconds(self) -> float:
+        """How long a probation lasts."""
+        return self._settings.config.policy.probation_seconds
+
     def end_delivery(self, result: str) -> None:
         """Handle the end of the node worker, which may have stored the time out of service."""
         self.node.end(result)

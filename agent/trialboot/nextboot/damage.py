@@ -10,11 +10,11 @@ from trialboot.core.filetree import tree_identity
 from trialboot.core.loaders.menu import KNOWN_GOOD, SYSTEMD_BOOT, Menu, against_default
 from trialboot.core.nextboot.snapshot import BootDetail
 from trialboot.core.trial.events import BootPartitionFull
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.values import Trial, default_of
 from trialboot.host.door import Host
 from trialboot.host.hashes import cached_sha256, is_module, read_tree
 from trialboot.loaders import own_entry
-from trialboot.nextboot.detail import NextBootContext
+from trialboot.nextboot.detail import NextBootContext, read_kept
 from trialboot.nextboot.snapshot import try_read
 from trialboot.nextboot.wayback import lost_partition
 from trialboot.writers.vault import (
@@ -31,13 +31,15 @@ from trialboot.writers.vault import (
 def find_damage(
     context: NextBootContext, trial: Trial, base: BootDetail | Unknown
 ) -> tuple[str, ...]:
-    """Return what has changed on disk since the pinned known-good was kept.
+    """Return what has changed on disk since the boot set in our menu entry was kept.
 
     No damage is reported while its partition is not mounted.
     """
-    good = trial.known_good
+    good = default_of(trial)
     if good is None or not trial.pinned or lost_partition(context.host):
         return ()
+    if good != trial.known_good:
+        base = read_kept(context, good)
     return tuple(
         why
         for why in (

@@ -7,7 +7,7 @@ from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import INSTEAD_WORD, Menu
 from trialboot.core.trial.events import FALLBACK, PICKED
 from trialboot.core.trial.marks import came_up, instead_of_once, needed_by, why_misled
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.values import Trial, guard_of
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.loaders.one_shots.carriers import why_perhaps_lost
@@ -37,7 +37,7 @@ def read_last_start(host: Host, kernel: Kernel, menu: Menu | Unknown, trial: Tri
     foretold = None if kernel.by_kexec else read_foretold(host, kernel.boot)
     unproven = misled = ""
     if isinstance(menu, Menu):
-        candidate = trial.candidate if trial.phase is Phase.ARMED else None
+        candidate = trial.candidate if trial.phase is Phase.ARMED else guard_of(trial)
         if candidate and not came_up(marks, candidate.boot_set):
             unproven = why_perhaps_lost(host, menu, candidate.entry)
             if foretold and foretold.entry != candidate.entry:

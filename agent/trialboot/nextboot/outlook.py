@@ -241,8 +241,8 @@ def _obstacles(
 ) -> tuple[str, ...]:
     """Return why this host cannot try the wanted boot set, whatever its operator allows."""
     lack = find_lack(context.host, trial, wanted.detail.boot_set)
-    if not rows:
-        return lack
+    if not rows:  # the guard of a probation needs a one-shot, too
+        return _loader_obstacles(context, protection, wanted.entry) if trial.probation else lack
     against = _loader_obstacles(context, protection, wanted.entry)
     no_trial = read_why_no_trial(context.host)
     return (*against, *lack, *([no_trial] if no_trial else []))

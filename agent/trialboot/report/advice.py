@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
+from trialboot.core.protection import FIRST_REBOOT
 from trialboot.core.words import Answer, Control, Outcome, Phase, Said, read_as
 from trialboot.report.blame import is_blamed, last_control
 from trialboot.report.following import (
@@ -28,6 +29,8 @@ def advice(state: Mapping[str, Any]) -> str:
         return f"«{row['command']}», and no reboot before that"
     if state["report_only"]:
         return "look at the record that was set aside, then «trialboot retry»"
+    if state.get("wants_reboot") and state["phase"] != Phase.ARMED:  # not in older states
+        return f"reboot when «trialboot may-reboot» agrees: {state['wants_reboot']}"
     return _BY_PHASE[Phase(state["phase"])](state)
 
 
@@ -126,11 +129,23 @@ def _tasks_at_rest(state: Mapping[str, Any]) -> Iterator[str]:
     if state.get("hold"):  # an older version's state file has none
         yield f"{NOTHING}; «trialboot release» ends the hold"
     if tells_after_reboot(state):
-        yield "reboot once, when it suits you: only then it is known what runs"
+        yield FIRST_REBOOT
     elif following and following["changes"] is None:
         yield "repair what «trialboot next» cannot read"
     if state["trouble"]:
         yield SEE_STATUS
+
+
+def _steady(state: Mapping[str, Any]) -> str:
+    if _has_crashed(state) and not has_worse_network(state):
+        return (
+            "«trialboot roll-back REASON» if the change caused the crash, else «trialboot retry»"
+        )
+    return next(_tasks_at_rest(state), NOTHING)
+
+
+def _has_crashed(state: Mapping[str, Any]) -> bool:
+    return bool((state.get("probation") or {}).get("holds_fleet"))  # not in older states
 
 
 def _for_refused(state: Mapping[str, Any]) -> str:
@@ -148,7 +163,7 @@ def _for_refused(state: Mapping[str, Any]) -> str:
 
 
 _BY_PHASE: Final[Mapping[Phase, Callable[[Mapping[str, Any]], str]]] = {
-    Phase.STEADY: lambda state: next(_tasks_at_rest(state), NOTHING),
+    Phase.STEADY: _steady,
     Phase.ARMED: _armed,
     Phase.TRIAL: _on_trial,
     Phase.CONDEMNED: _condemned,
@@ -167,6 +182,7 @@ def level_of(state: Mapping[str, Any]) -> int:
         return BAD
     waits = (state["phase"] == Phase.RECOVERED, state["refused"], state["report_only"])
     needs_look = any((*waits, state["trouble"], state.get("half_installed")))
+    needs_look = needs_look or _has_crashed(state) or bool(state.get("wants_reboot"))
     is_unsure = bool(state["verdict"]) and state["verdict"]["outcome"] == Outcome.UNSURE
     return LOOK if needs_look or is_unsure else FINE
 

@@ -125,6 +125,15 @@ def _verified_instructions(state: _State) -> _Samples:
     return {(size["program"],): size["verified_instructions"] for size in largest}
 
 
+def _crashes(state: _State) -> _Samples:
+    running = _at(state, "running", "release")
+    counts = _at(state, "crashes", "by_release")
+    if counts is None:
+        return {}
+    counts = {running: 0, **counts} if running else counts
+    return {(release,): count for release, count in counts.items()}
+
+
 def _changes(state: _State) -> int | None:
     rows = _at(state, "next", "changes")
     return None if rows is None else len(rows)
@@ -298,6 +307,17 @@ METRICS: Final = (
         "Trials by their end: `blessed`, `condemned`, `recovered`, `stranded`",
         lambda state: {(end,): state["counters"].get(end, 0) for end in _ENDS},
         ("end",),
+    ),
+    Metric(
+        "trialboot_crashes_total",
+        "Panics and watchdog resets for which there is evidence, by kernel release",
+        _crashes,
+        ("release",),
+    ),
+    Metric(
+        "trialboot_probation_crashes",
+        "Such crashes of the known-good since its blessing; absent outside its probation",
+        lambda state: _at(state, "probation", "crashes"),
     ),
     Metric(
         "trialboot_rollback_reboots_total",

@@ -7,6 +7,7 @@ from typing import Any, Final
 from trialboot.core.regex import regex
 from trialboot.core.words import Area, Phase, Risk
 from trialboot.report.advice import NOTHING, SEE_STATUS, advice, headline
+from trialboot.report.crashes import probation_lines
 from trialboot.report.following import (
     first_row,
     is_held_back,
@@ -48,6 +49,7 @@ def status_lines(state: Mapping[str, Any]) -> list[str]:
         lines.append(f"only reports are made: {state['report_only']}")
     lines.append(f"running: {named(state['running'])}")
     lines.append(_known_good_line(state))
+    lines += probation_lines(state)
     lines += _way_back_lines(state)
     failed = {item["fingerprint"] for item in state["condemned"]}
     if state["candidate"] and state["candidate"]["fingerprint"] not in failed:
@@ -72,6 +74,8 @@ def _known_good_line(state: Mapping[str, Any]) -> str:
         # If the menu is not understood, it is not known whether GRUB sees the known-good.
         is_seen = not state["next"] or state["next"]["loads"] is not None
         default = "kept, and the loader's default" if is_seen else "kept"
+        if (state.get("probation") or {}).get("guarded"):
+            default = "kept; the default is the one before it"
         kept = default if state["pinned"] else "not pinned"
         return f"known-good: {named(state['known_good'])}, {kept}"
     if state["report_only"]:

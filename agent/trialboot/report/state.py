@@ -18,6 +18,7 @@ from trialboot.core.packages.brought import brought_by, others_changed
 from trialboot.core.packages.transaction import Transaction, changed_count, describe
 from trialboot.core.protection import Protection
 from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.trial.bootend import Ends
 from trialboot.core.trial.drill import CUT_OFF
 from trialboot.core.trial.may_reboot import known_half_installed
 from trialboot.core.trial.outlook import Outlook
@@ -25,6 +26,7 @@ from trialboot.core.trial.reboot import boots_another, why_held_back
 from trialboot.core.trial.values import Choice, Condemned, Trial, is_cut_off, is_known_good
 from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_idle
 from trialboot.core.words import Answer, Control, Outcome, Phase, Said
+from trialboot.report.crashes import crashes_of, probation_of
 from trialboot.report.statefile import FORMAT, without_names
 from trialboot.writers.store import Delivered
 
@@ -91,6 +93,8 @@ class View:
     """The fleet's last answer in this boot; None if there is none."""
     is_member: bool = False
     """This node asks the fleet's board before it tries a change."""
+    ends: Ends | None = None
+    probation_seconds: float = 0.0
     no_permission: str = ""
     """Why the armed candidate has no permission; empty if it has, or none is armed."""
 
@@ -113,6 +117,9 @@ def state_of(view: View) -> dict[str, Any]:
         "pinned": trial.pinned and not view.being_kept,
         "known_good": _boot_set(trial.known_good),
         "previous": _boot_set(trial.previous),
+        "probation": probation_of(trial, view.probation_seconds),
+        "crashes": crashes_of(view.ends),
+        "wants_reboot": trial.wants_reboot,
         "hold": without_names(trial.hold) if trial.hold else None,
         "drill": _drill(view),
         "drilled": without_names(trial.drilled) if trial.drilled else None,
@@ -186,7 +193,11 @@ def _failed_before(trial: Trial) -> str:
 
 def _condemned(failed: Condemned) -> dict[str, Any]:
     row = without_names(replace(failed, comparison=None))
-    return {**row, "control": str(failed.control) if failed.control else None}
+    return {
+        **row,
+        "control": str(failed.control) if failed.control else None,
+        "recalled": failed.recalled,
+    }
 
 
 def _other_packages(view: View) -> dict[str, Any] | None:

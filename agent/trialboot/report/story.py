@@ -8,6 +8,7 @@ from trialboot.core.regex import regex
 from trialboot.core.words import Outcome, Phase
 from trialboot.report.advice import NOTHING, advice, headline
 from trialboot.report.blame import is_blamed
+from trialboot.report.crashes import crash_lines
 from trialboot.report.screens import MAX_LINES, to_the_minute, whose_cordon
 
 _ARMED: Final = regex(r"^armed: The next boot (.*?)\.? \([0-9a-f]{12}\)$", re.DOTALL)
@@ -21,15 +22,15 @@ MAX_PACKAGES: Final = 6
 
 def why_lines(state: Mapping[str, Any]) -> list[str]:
     """Return the last trial in at most ten lines: what happened, why, and what to do now."""
-    what = advice(state)
+    what, crash = advice(state), list(crash_lines(state))
     if not state["story"]:
         none = "No trial has run on this host yet."
-        return [none] if what == NOTHING else [none, f"to do: {what}"]
-    room = MAX_LINES - 2  # the first and the last line are always there
+        return [none, *crash, *([] if what == NOTHING else [f"to do: {what}"])]
+    room = MAX_LINES - 2 - len(crash)  # the first and the last line are always there
     moments = [
         # Drop «The next boot», which is past now, and the fingerprint, which the next moment has.
         to_the_minute(moment["at"]) + "  " + _ARMED.sub(r"armed: \1", moment["text"])
-        for moment in state["story"][-room:]
+        for moment in state["story"][-(room - 1 if crash else room) :]
     ]
     why = _reason_lines(state, shown="\n".join(moments))
     lines = [*moments, *_other_package_lines(state), *why[:1], *_brought_lines(state), *why[1:]]
@@ -37,7 +38,7 @@ def why_lines(state: Mapping[str, Any]) -> list[str]:
     if len(lines) > room:
         more = f"  … and {len(lines) - room + 1} more: trialboot why --json"
         lines = [*lines[: room - 1], more]
-    return [headline(state), *lines, f"to do: {what}"]
+    return [headline(state), *lines, *crash, f"to do: {what}"]
 
 
 def _reason_lines(state: Mapping[str, Any], shown: str) -> list[str]:

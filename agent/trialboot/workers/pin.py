@@ -43,7 +43,7 @@ from trialboot.core.trial.actions import (
     Unpin,
 )
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Choice, Decision, Trial
+from trialboot.core.trial.values import Choice, Decision, Trial, guard_of
 from trialboot.core.words import Phase, shown
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache
@@ -188,7 +188,8 @@ def _set_meanwhile(host: Host, menu: Menu, trial: Trial) -> str:
     seen = outlook.once if isinstance(outlook, Outlook) else Unknown("no snapshot")
     if not isinstance(once, Resolved) or isinstance(seen, Unknown):
         return ""
-    known = {each.entry for each in (seen, trial.candidate, trial.replaced, trial.drill) if each}
+    ours = (seen, trial.candidate, trial.replaced, trial.drill, guard_of(trial))
+    known = {each.entry for each in ours if each}
     return "" if once.entry.id in known else once.entry.id
 
 

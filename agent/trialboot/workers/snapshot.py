@@ -10,6 +10,7 @@ from trialboot.core.packages.change import PackageChange, difference
 from trialboot.host.door import Host
 from trialboot.host.hashes import Links
 from trialboot.nextboot import snapshot
+from trialboot.nextboot.bootends import record_ends
 from trialboot.nextboot.outlook import read_outlook
 from trialboot.workers import service
 from trialboot.writers import contentcache, store
@@ -20,6 +21,7 @@ SNAPSHOT = f"{store.STATE}/snapshot.json"
 def work(host: Host) -> None:
     """Store the outlook for the daemon, and the whole snapshot for people."""
     trial = store.read_trial(host)
+    service.save_if_possible(lambda: record_ends(host, trial))
     cache = contentcache.load(host)
     links: Links = {}
     try:

@@ -20,7 +20,7 @@ from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, next_entry, once_of, w
 from trialboot.core.trial.actions import Unpin
 from trialboot.core.trial.marks import Foretold, missed_before
 from trialboot.core.trial.standstill import why_not_known_good
-from trialboot.core.trial.values import Choice, Decision, Trial
+from trialboot.core.trial.values import Choice, Decision, Trial, default_of, guard_of
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.loaders.choice import read_loader
@@ -52,6 +52,7 @@ def work(host: Host) -> None:
     loader, menu = found
     if not any(isinstance(action, Unpin) for action in decision.todo):
         menu = keep_default(host, loader, menu, decision.trial)
+    menu = _check_guard(host, loader, menu, decision.trial)
     menu = _let_try(host, loader, menu, decision, answer if isinstance(answer, Asked) else None)
     service.save_if_possible(lambda: _foretell(host, menu, decision.trial))
 
@@ -65,7 +66,7 @@ def keep_default(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
     """
     if is_armed(host) is not True or not trial.pinned or trial.known_good is None:
         return menu
-    if not why_not_known_good(without_once(menu), "", trial.known_good):
+    if not why_not_known_good(without_once(menu), "", default_of(trial)):
         return menu
     try:
         loader.make_default(KNOWN_GOOD)
@@ -74,6 +75,25 @@ def keep_default(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
     except (LoaderError, OSError) as error:
         service.announce(f"the boot loader's default may not be the known-good: {error}")
     return menu
+
+
+def _check_guard(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
+    """Delete the one-shot of a probation if packages have changed what its entry boots.
+
+    The change is not armed yet, so it would boot without a trial and without permission.
+    """
+    guard = guard_of(trial)
+    entry = next((each for each in menu.entries if guard and each.id == guard.entry), None)
+    if guard is None or entry is None or once_of(menu) != guard.entry:
+        return menu
+    if (
+        read_boot_set(HashedFiles(host=host, cache=contentcache.load(host)), entry)
+        == guard.boot_set
+    ):
+        return menu
+    loader.forget_once()
+    service.announce(f"«{entry.id}» has changed and is not armed yet: the default boots")
+    return loader.state()
 
 
 def _let_try(

@@ -7,7 +7,7 @@ from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import Menu, once_of
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, Repair
-from trialboot.core.trial.values import Decision
+from trialboot.core.trial.values import Decision, default_of, guard_of
 from trialboot.core.words import KNOWN_GOOD
 from trialboot.host.door import Host
 from trialboot.loaders.choice import is_controlled, loader_to_give_back
@@ -37,7 +37,7 @@ def _repin_on_reinstall(host: Host) -> None:
     record = store.read_decision(host)
     if not isinstance(record, Decision) or not record.trial.pinned:
         return
-    good, begun = record.trial.known_good, record.todo
+    good, begun = default_of(record.trial), record.todo
     if good is not None and Repair(good) not in begun:
         store.save_decision(host, replace(record, todo=(Repair(good), *begun)))
 
@@ -62,7 +62,8 @@ def _is_foreign_one_shot(menu: Menu | Unknown, record: Decision | Unknown | None
         return False
     trial = record.trial
     begun = (action for action in record.todo if isinstance(action, BootOnce))
-    ours = {each.entry for each in (trial.candidate, trial.replaced, trial.drill, *begun) if each}
+    ones = (trial.candidate, trial.replaced, trial.drill, guard_of(trial), *begun)
+    ours = {each.entry for each in ones if each}
     if isinstance(menu, Unknown):  # then its one-shot is unknown, too
         return not ours and not any(isinstance(action, ForgetOnce) for action in record.todo)
     once = once_of(menu)

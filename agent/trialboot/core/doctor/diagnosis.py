@@ -9,7 +9,7 @@ from functools import partial
 from typing import Final
 
 from trialboot.core.dataclass import dataclass
-from trialboot.core.doctor import boot, host
+from trialboot.core.doctor import boot, crashes, host
 from trialboot.core.doctor.examined import DoctorRow, Examined, Severity
 from trialboot.core.facts import Unknown
 from trialboot.core.protection import Protection
@@ -32,6 +32,7 @@ ROWS: Final[Mapping[str, Callable[[Examined], DoctorRow | None]]] = {
     "RebootWatchdogSec": host.reboot_watchdog,
     "lockups": host.lockups,
     "emergency and rescue": host.rescue,
+    "crash evidence": crashes.crash_evidence,
     "drill": host.drill,
     "contract": host.contract,
     "rehearsal": host.rehearsal,

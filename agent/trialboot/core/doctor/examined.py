@@ -11,6 +11,7 @@ from trialboot.core.language import Word
 from trialboot.core.loaders.menu import Menu
 from trialboot.core.protection import Protection
 from trialboot.core.timestamp import Timestamp
+from trialboot.core.trial.bootend import Keepers
 
 ALMOST_FULL: Final = 64 << 20
 """Bytes. With less room than this, the host may soon fail to store decisions."""
@@ -213,5 +214,7 @@ class Examined:
     """Which of the CNI's objects the load test could not try, and why; empty if none is known."""
     drill: LastDrill | None = None
     """None until a drill has run."""
+    keepers: Keepers | None = None
+    """What keeps evidence of a crash; None if that was not read."""
     no_trial: str | None = ""
     """Why a change waits for the contract; empty if it does not, None if only root may know."""

@@ -1,0 +1,87 @@
+"""Reads what crashes have left: logs of pstore and kdump, and the status of watchdogs."""
+
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from trialboot.core.formats.paniclog import PANIC, panic_lines, release_of
+from trialboot.core.sha256 import sha256
+from trialboot.core.trial.bootend import Dump, Keepers
+from trialboot.host.door import Host
+from trialboot.host.reading import read_attribute, read_tail
+
+_PSTORE: Final = ("/var/lib/systemd/pstore", "/sys/fs/pstore")
+_KDUMP: Final = "/var/crash"
+_KDUMP_LOGS: Final = ("*/dmesg.[0-9]*", "*/vmcore-dmesg.txt", "*/dmesg.txt")
+"""As named by Debian's kdump-tools, by Fedora's kexec-tools and by SUSE's kdump."""
+_JOINED: Final = "dmesg.txt"
+"""The file in which systemd-pstore joins the parts of a log."""
+_MAX_FILES: Final = 64
+_MAX_BYTES: Final = 128 << 10
+_CARD_RESET: Final = 0x20
+"""WDIOF_CARDRESET of linux/watchdog.h: the watchdog caused the last reset."""
+
+
+def read_dumps(host: Host) -> tuple[Dump, ...]:
+    """Return the newest logs of crashes, the oldest first. Unreadable files are no evidence.
+
+    pstore also saves an oops that the kernel survives, so its logs count only with a panic.
+    """
+    of_kdump = {path for name in _KDUMP_LOGS for path in _files(host, _KDUMP, name)}
+    of_pstore = {path for folder in _PSTORE for path in _files(host, folder, "**/dmesg*")}
+    parts = {path for path in of_pstore if path.with_name(_JOINED) in of_pstore - {path}}
+    dumps = []
+    for path in sorted(of_kdump | (of_pstore - parts), key=_changed_at)[-_MAX_FILES:]:
+        with suppress(OSError):
+            raw = read_tail(path, _MAX_BYTES)
+            log = raw.decode(errors="replace")
+            if path in of_kdump or PANIC in log:
+                # By content: systemd-pstore may archive the same log at each boot.
+                identity = sha256(raw)[:16]
+                dumps.append(
+                    Dump(identity=identity, release=release_of(log), lines=panic_lines(log))
+                )
+    return tuple(dumps)
+
+
+def was_reset_by_watchdog(host: Host) -> bool:
+    """Return whether a watchdog's driver reports that it caused the last reset."""
+    return any(status & _CARD_RESET for status in _boot_statuses(host))
+
+
+def read_keepers(host: Host) -> Keepers:
+    """Return what would keep evidence of the next crash."""
+    backend = _attribute(host.path("/sys/module/pstore/parameters/backend"))
+    return Keepers(
+        pstore="" if backend == "(null)" else backend,
+        kdump=_attribute(host.path("/sys/kernel/kexec_crash_loaded")) == "1",
+        watchdog=any(True for _ in _boot_statuses(host)),
+    )
+
+
+def _boot_statuses(host: Host) -> Iterator[int]:
+    for path in _files(host, "/sys/class/watchdog", "*/bootstatus"):
+        with suppress(ValueError):
+            yield int(_attribute(path))
+
+
+def _attribute(path: Path) -> str:
+    try:
+        return read_attribute(path).decode(errors="replace").strip()
+    except OSError:
+        return ""
+
+
+def _files(host: Host, folder: str, pattern: str) -> list[Path]:
+    try:
+        return list(host.path(folder).glob(pattern))
+    except OSError:
+        return []
+
+
+def _changed_at(path: Path) -> tuple[float, Path]:
+    try:
+        return path.stat().st_mtime, path
+    except OSError:
+        return 0.0, path

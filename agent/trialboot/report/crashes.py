@@ -1,0 +1,73 @@
+"""Reports the probation of the known-good and how boots ended, as state and as lines."""
+
+from collections.abc import Iterator, Mapping
+from datetime import datetime, timedelta
+from typing import Any
+
+from trialboot.core.timestamp import timestamp_of
+from trialboot.core.trial.bootend import BootEnd, Ends
+from trialboot.core.trial.probation import why_crashed
+from trialboot.core.trial.values import Trial, guard_of
+
+# --- the state ----------------------------------------------------------------------------------
+
+
+def probation_of(trial: Trial, seconds: float) -> dict[str, Any] | None:
+    """Return the probation of the known-good; None without one."""
+    probation = trial.probation
+    if probation is None:
+        return None
+    since = datetime.fromisoformat(probation.since.replace("Z", "+00:00"))
+    return {
+        "since": probation.since,
+        "until": timestamp_of(since + timedelta(seconds=seconds)),
+        "guarded": guard_of(trial) is not None,
+        "crashes": probation.crashes,
+        "abrupt_ends": probation.abrupt_ends,
+        "holds_fleet": why_crashed(trial),
+    }
+
+
+def crashes_of(ends: Ends | None) -> dict[str, Any]:
+    """Return the number of proven crashes by kernel release, and the last crash."""
+    known = ends.ends if ends else ()
+    last = next((end for end in reversed(known) if end.is_crash), None)
+    counts = dict.fromkeys((end.release for end in known), 0)
+    counts |= {each.release: each.count for each in ends.crashes} if ends else {}
+    return {"by_release": counts, "last": end_of(last) if last else None}
+
+
+def end_of(end: BootEnd) -> dict[str, Any]:
+    """Return the end of a boot as plain JSON values."""
+    return {
+        "boot": end.boot,
+        "at": end.at,
+        "release": end.release,
+        "how": str(end.how),
+        "lines": list(end.lines),
+        "drill": end.on_purpose,
+    }
+
+
+# --- screens: older state files have none of these keys -----------------------------------------
+
+
+def probation_lines(state: Mapping[str, Any]) -> Iterator[str]:
+    """Yield until when the known-good is on probation, and what has happened in it."""
+    probation = state.get("probation")
+    if not probation:
+        return
+    unexplained = probation["abrupt_ends"] - probation["crashes"]
+    counts = f"crashes: {probation['crashes']}, other ends without a shutdown: {unexplained}"
+    so_far = counts if probation["abrupt_ends"] else "no crash so far"
+    yield f"probation: until {probation['until'][:10]}; {so_far}"
+
+
+def crash_lines(state: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the last crash with its first lines, if it happened since the story began."""
+    last = (state.get("crashes") or {}).get("last")
+    if not last or (state["story"] and last["at"] < state["story"][0]["at"]):
+        return
+    how = "a panic" if last["how"] == "panic" else "a reset by the watchdog"
+    yield f"  last crash: {how} of {last['release'] or 'an unknown kernel'}, {last['at'][:10]}"
+    yield from (f"    {line}" for line in last["lines"][:3])
