@@ -40,7 +40,6 @@ def test_blessed_kernel_survives_power_cut_and_is_rolled_back_after_two_panics(
     _wait_guarded(node, abrupt_ends=2)
     assert "has crashed once" in node.state()["probation"]["holds_fleet"]
     node.wait_cluster("an Event about the crash", lambda: node.events("Crashed"))
-    node.show("status")
 
     stories.fall_back(node, _panic(node))
     stories.recover(node)

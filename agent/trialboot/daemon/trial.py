@@ -33,6 +33,7 @@ from trialboot.core.trial.actions import (
 )
 from trialboot.core.trial.counting import counter_of
 from trialboot.core.trial.events import Event
+from trialboot.core.trial.guard import seen_again
 from trialboot.core.trial.holding import is_past, seconds_until_look
 from trialboot.core.trial.outlook import Outlook, booted_of
 from trialboot.core.trial.recalling import only_reports
@@ -200,8 +201,10 @@ class TrialRunner:
                 self.advance(outlook.crowded)
         self._learn_cure(outlook)
         seen = events.Seen(at=outlook.taken_at, wanted=outlook.wanted, once=outlook.once)
-        is_crowded = outlook.crowded is not None
-        self.advance(replace(seen, clock_is_right=self._clock.is_right(), crowded=is_crowded))
+        seen = replace(seen, clock_is_right=self._clock.is_right(), crowded=bool(outlook.crowded))
+        before = self.decision.trial
+        if self.advance(seen) and (again := seen_again(before, self.decision.trial, seen)):
+            self.advance(again)
         self._watch_unknown(outlook)
         self._watch_hold(outlook.taken_at)
 

@@ -16,7 +16,7 @@ from trialboot.core.facts import EntryId, ProgramSize, Unknown
 from trialboot.core.fleet.board import Asked, Candidate, Entry, Permission
 from trialboot.core.packages.transaction import State, Transaction
 from trialboot.core.protection import Protection
-from trialboot.core.trial.values import Choice, Comparison, Condemned, Refused, Trial
+from trialboot.core.trial.values import Choice, Comparison, Condemned, Probation, Refused, Trial
 from trialboot.core.verify import verdict as verdicts
 from trialboot.core.verify.verdict import Check, Verdict
 from trialboot.core.words import Answer, Control, Level, Outcome, Phase, Said
@@ -129,6 +129,13 @@ JUST_STARTED: Final = state(
 """What the daemon publishes before its first snapshot: it does not even know what runs."""
 STATES: Final[Mapping[str, dict[str, Any]]] = {
     "recovered": node(Phase.RECOVERED),
+    "crashed": node(
+        running=NEW,
+        known_good=NEW,
+        trial={
+            "probation": Probation(blessed=choice(NEW), since=FAILED.at, crashes=1, abrupt_ends=1)
+        },
+    ),
     "unproven": compared(Phase.RECOVERED, Control.OVER),
     "stranded": node(Phase.STRANDED, WORSE),
     "trial": ON_TRIAL,

@@ -129,6 +129,7 @@ BEFORE: Final = 70
 TROUBLES: Final[Mapping[str, tuple[int, Story]]] = {
     "TrialbootRecovered": (0, [(9, STATES["recovered"])]),
     "TrialbootUnproven": (0, [(9, STATES["unproven"])]),
+    "TrialbootCrashOnProbation": (0, [(9, STATES["crashed"])]),
     "TrialbootStranded": (0, [(9, STATES["stranded"])]),
     "TrialbootTrialOverdue": (30, [(20, ON_TRIAL), (20, node(Phase.TRIAL, None, running=NEW))]),
     "TrialbootUnsure": (30, [(40, STATES["unsure-trial"])]),

@@ -38,13 +38,10 @@ def seen(trial: Trial, event: Seen, policy: Policy) -> Decision:
         return _given_back(_with_refusal(trial, event), event)
     first = guard.lowered(trial, event, policy)
     trial, good = first.trial, first.trial.known_good
-    if good is None or not trial.pinned:
-        return Decision(trial=trial)
-    if ForgetOnce() in first.todo:
-        event = replace(event, once=None)
+    if good is None or not trial.pinned or first.todo:
+        return first  # after a guard's end the same snapshot counts again (`guard.seen_again`)
     rest = _with_right_once(_seen_pinned(trial, event, good), event, good)
-    todo = (*first.todo, *(action for action in rest.todo if action not in first.todo))
-    return replace(rest, todo=todo) if todo else guard.raised(rest.trial, event)
+    return rest if rest.todo else guard.raised(rest.trial, event)
 
 
 def unknown_for_long(trial: Trial, event: UnknownForLong) -> Decision:

@@ -249,6 +249,8 @@ def keep_failed(trial: Trial, event: KeepFailed, policy: Policy) -> Decision:
     """Drop a pin that was never set. `Keep` runs first, so the boot loader is unchanged."""
     if guard_of(trial):
         return guard.not_raised(trial, event)
+    if trial.probation and trial.drill and trial.drill.entry is None:  # the guard's end has failed
+        trial = replace(trial, drill=None)
     return _unguarded_keep_failed(trial, event, policy)
 
 
@@ -264,6 +266,7 @@ def _unguarded_keep_failed(trial: Trial, event: KeepFailed, policy: Policy) -> D
             words = f"could not be kept, so nothing was pinned: {event.why}"
             before = trial.previous
             rest = replace(trial, known_good=before, pinned=before is not None, previous=None)
+            rest = _without_recall(rest)
             # The boot itself was sound, so the node is not cordoned.
             tell = tell_cluster(rest, event.at, "BootUnkept", words)
             return Decision(trial=with_story(rest, event.at, words), todo=(tell,))
@@ -271,6 +274,13 @@ def _unguarded_keep_failed(trial: Trial, event: KeepFailed, policy: Policy) -> D
             return _not_secured(trial, event, policy)
         case Phase.TRIAL | Phase.RECOVERED | Phase.STRANDED:
             return Decision(trial=trial)
+
+
+def _without_recall(trial: Trial) -> Trial:
+    """Drop the recall of a known-good that has to stay, because the one before it is damaged."""
+    good = trial.known_good.fingerprint if trial.known_good else None
+    failed = tuple(c for c in trial.condemned if not (c.recalled and c.fingerprint == good))
+    return replace(trial, condemned=failed)
 
 
 def _candidate_not_kept(trial: Trial, event: KeepFailed) -> Decision:

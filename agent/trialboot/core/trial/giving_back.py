@@ -12,7 +12,7 @@ def after(decision: Decision, done: int) -> Decision:
     performed, rest = decision.todo[:done], decision.todo[done:]
     trial = decision.trial
     if trial.pinned and any(isinstance(action, Unpin) for action in performed):
-        trial = replace(trial, pinned=False)
+        trial = replace(trial, pinned=False, probation=None, wants_reboot="")
         for desired in _desired_states(decision.todo):
             trial = with_story(trial, desired.at, desired.message)
     return Decision(trial=trial, todo=rest)

@@ -51,17 +51,30 @@ def lowered(trial: Trial, event: Seen, policy: Policy) -> Decision:
     why = "its probation is over" if is_over else why_no_guard(trial, event, good)
     todo: tuple[Action, ...] = ()
     if guard and why:
-        once = event.once
-        is_foreign = isinstance(once, Choice) and once.entry != guard.entry
-        forget = () if is_foreign else (ForgetOnce(),)
+        forget = () if _is_foreign(event, guard) else (ForgetOnce(),)
         if runs_previous(trial):  # the new boot set may no longer come up
             return Decision(trial=without_blessing(trial, event.at, why), todo=forget)
-        todo = (PinKnownGood(good), *forget)
+        todo = (*forget, PinKnownGood(good))  # no one-shot stays behind if the pin fails
         trial = replace(trial, probation=replace(probation, guard=None))
     if is_over:
         words = f"the probation of {good.release} is over"
         trial = with_story(replace(trial, probation=None), event.at, words)
     return Decision(trial=trial, todo=todo)
+
+
+def seen_again(before: Trial, after: Trial, event: Seen) -> Seen | None:
+    """Return the snapshot as it is once it has ended a guard; None if it has ended none.
+
+    A change is armed in a decision of its own, so that a failed pin has only one meaning.
+    """
+    guard = guard_of(before)
+    if guard is None or guard_of(after):
+        return None
+    return event if _is_foreign(event, guard) else replace(event, once=None)
+
+
+def _is_foreign(event: Seen, guard: Choice) -> bool:
+    return isinstance(event.once, Choice) and event.once.entry != guard.entry
 
 
 def _is_over(

@@ -11,7 +11,7 @@ from typing import Final
 
 from trialboot.core.bootset import BootSet, Fingerprint
 from trialboot.core.timestamp import seconds_since
-from trialboot.core.trial.actions import Action, ForgetOnce, PinKnownGood
+from trialboot.core.trial.actions import ForgetOnce, PinKnownGood
 from trialboot.core.trial.bootend import BootEnd, Ending
 from trialboot.core.trial.ending import condemn, going_back
 from trialboot.core.trial.events import PICKED, Booted, Recalled
@@ -30,6 +30,7 @@ from trialboot.core.trial.values import (
     tell_cluster,
     way_back,
     with_story,
+    without_candidate,
 )
 from trialboot.core.words import Phase
 
@@ -210,10 +211,12 @@ def recalled(trial: Trial, event: Recalled, policy: Policy) -> Decision:
     failed = Condemned(
         fingerprint=good.fingerprint, release=good.release, why=why, at=event.at, recalled=True
     )
-    action: Action = ForgetOnce() if guard_of(trial) else PinKnownGood(earlier)
+    # A candidate is armed again by the next snapshot.
+    forget = (ForgetOnce(),) if guard_of(trial) or trial.phase is Phase.ARMED else ()
+    pin = () if guard_of(trial) else (PinKnownGood(earlier),)
     # It stays in the vault, because the running kernel may use its kept modules and firmware.
-    trial = replace(trial, known_good=earlier, previous=good, wants_reboot=why)
+    trial = replace(without_candidate(trial), known_good=earlier, previous=good, wants_reboot=why)
     trial = with_story(replace(trial, condemned=(*trial.condemned, failed)), event.at, why)
     words = f"{why}; the next reboot starts {earlier.release}"
     tell = tell_cluster(trial, event.at, "Recalled", words, cordon=trial.cordon)
-    return Decision(trial=trial, todo=(action, tell))
+    return Decision(trial=trial, todo=(*forget, *pin, tell))

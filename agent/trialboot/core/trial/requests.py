@@ -34,6 +34,7 @@ from trialboot.core.trial.values import (
     guard_of,
     is_cut_off,
     is_known_good,
+    runs_previous,
     tell_cluster,
     way_back,
     with_story,
@@ -205,6 +206,8 @@ def _replaced(trial: Trial, at: Timestamp, running: Choice, words: str) -> Decis
     fingerprint, release = running.boot_set.fingerprint, running.boot_set.release
     before = trial.previous if is_known_good(trial, running) else trial.known_good
     forget = (ForgetOnce(),) if guard_of(trial) else ()
+    if forget and runs_previous(trial):  # the one on probation may no longer come up
+        before = None
     trial = replace(
         without_candidate(trial),
         known_good=running.boot_set,

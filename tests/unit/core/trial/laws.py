@@ -53,14 +53,29 @@ from trialboot.core.trial.events import (
     Event,
     Judgement,
     KeepFailed,
+    Recalled,
     Retried,
     RolledBack,
     Seen,
 )
-from trialboot.core.trial.values import AT_REST, Choice, Decision, Trial, needs_no_permission
+from trialboot.core.trial.values import (
+    AT_REST,
+    Choice,
+    Decision,
+    Trial,
+    default_of,
+    guard_of,
+    needs_no_permission,
+)
 from trialboot.core.words import Outcome, Phase
 
 LATE: Final = tuple(Judgement(at=AT, boot=BEFORE, verdict=v) for v in VERDICTS.values())
+
+
+def _may_go_back(trial: Trial, event: Event) -> bool:
+    """Return whether an event may make the previous known-good the known-good again."""
+    on_probation = trial.probation is not None and isinstance(event, Booted | Seen)
+    return on_probation or isinstance(event, RolledBack | Recalled)
 
 
 class Laws:
@@ -87,6 +102,12 @@ class Laws:
     def known_good(self, world: World) -> str | None:
         good = self.trial(world).known_good
         return good.kernel if good else None
+
+    def default(self, world: World) -> str | None:
+        """Return the boot set that the record names as the loader's default."""
+        trial = self.trial(world)
+        default = default_of(trial)
+        return default.kernel if default and trial.pinned else None
 
     @staticmethod
     def nature(world: World, name: str) -> Nature:
@@ -188,7 +209,7 @@ class Laws:
             sound = isinstance(event, Judgement) and event.verdict.outcome is Outcome.SOUND
             runs = after.known_good == SETS[world.running or ""]
             earned = (sound or isinstance(event, Blessed)) and runs
-            back = isinstance(event, RolledBack) and after.known_good == before.previous
+            back = _may_go_back(before, event) and after.known_good == before.previous
             self.demand(
                 earned or back, "a boot set became the known-good, and neither verdict nor word"
             )
@@ -249,7 +270,7 @@ class Laws:
     def _check_tried(self, world: World, event: Event, decision: Decision) -> None:
         before, after = self.trial(world), decision.trial
         failed = (before.phase, after.phase) == (Phase.ARMED, Phase.CONDEMNED)
-        if failed and not isinstance(event, RolledBack):
+        if failed and not isinstance(event, RolledBack) and after.known_good == before.known_good:
             tried = world.once is None or world.stray or world.instead == FALLBACK
             self.demand(
                 tried and before.candidate is not None, "condemned, and it was not even tried"
@@ -348,7 +369,7 @@ class Laws:
                 case PinKnownGood(boot_set=boot_set):
                     self.demand(boot_set.kernel in kept, "a pin on what was never kept")
                     self.demand(
-                        boot_set == after.known_good, "a pin on what is not the known-good"
+                        boot_set == default_of(after), "a pin on what is not the known-good"
                     )
                     touched |= world.default != boot_set.kernel
                 case Secure(boot_set=boot_set):
@@ -369,7 +390,7 @@ class Laws:
         repaired = [action.boot_set for action in decision.todo if isinstance(action, Repair)]
         other = world.default is None or world.family is Family.VAULT  # until the next look
         there = set(SETS) if other else {world.default}
-        good = all(b == before.known_good and b.kernel in there for b in repaired)
+        good = all(b == default_of(before) and b.kernel in there for b in repaired)
         self.demand(good, "what is repaired is not the pinned known-good")
 
     def _check_given_up(self, decision: Decision) -> None:
@@ -387,7 +408,7 @@ class Laws:
         tried = SETS[self.loads(world, entry)].fingerprint
         refused = {c.fingerprint for c in trial.condemned}
         self.demand(tried not in refused, "a condemned boot set is to be booted once")
-        armed = trial.phase is Phase.ARMED or trial.drill is not None
+        armed = trial.phase is Phase.ARMED or bool(trial.drill or guard_of(trial))
         self.demand(armed, "a one-shot outside of the phase armed")
         self.demand(not world.unlearned, "a trial that nothing can be judged by is prepared")
         cleared = world.family is not Family.STICKY
@@ -401,6 +422,10 @@ class Laws:
         self.demand(secured, "unbootable: a reboot that nothing has secured")
         if isinstance(event, RolledBack) or world.lost:
             return  # on somebody's word, from wherever that is
+        if before.probation and isinstance(event, Booted):
+            leaves = SETS[world.running or GOOD] == before.known_good != after.known_good
+            self.demand(leaves, "a probation reboots out of another boot set")
+            return
         # From condemned: to the boot set before, for the known-good is damaged.
         on_the_way = (before.phase, after.phase) in {
             (Phase.TRIAL, Phase.CONDEMNED),
@@ -421,8 +446,7 @@ class Laws:
         kept = world.default is None or world.default in world.vault
         self.demand(kept, "unbootable: the default is not on disk")
         if world.stage is Stage.OPEN and not world.drifted:
-            pinned = trial.known_good.kernel if trial.known_good and trial.pinned else None
-            named = pinned == world.default or world.family is Family.VAULT
+            named = self.default(world) == world.default or world.family is Family.VAULT
             self.demand(named, "lost: the record does not name what is pinned")
             # A full disk takes no desired state: then the verdict goes first.
             told = trial.cordon == world.cordoned or world.family in {Family.DISK, Family.LOST}
@@ -453,7 +477,7 @@ class Laws:
             self.demand(trial.phase is not Phase.TRIAL or in_doubt, "a trial does not end")
         if running == self.known_good(world):
             self.demand(trial.phase in AT_REST, f"the sound known-good stays {trial.phase}")
-        pinned = running if trial.known_good is None else trial.known_good.kernel
+        pinned = self.default(world) or running
         named = not trial.pinned or pinned == world.default or pinned in world.damaged
         self.demand(named, "unbootable: the default is another one for ever")
         self._check_one_shot(world)
@@ -466,6 +490,9 @@ class Laws:
             self.demand(led not in marked, "a one-shot leads to a condemned boot set")
         elif trial.drill:
             self.demand(world.once == trial.drill.entry, "a drill waits for ever for its boot")
+        elif guard := guard_of(trial):
+            is_set = world.once == guard.entry and self.loads(world, guard.entry) == world.wanted
+            self.demand(is_set or trial.running is None, "no reboot would start the known-good")
         elif trial.phase is not Phase.ARMED:
             self.demand(world.once is None, f"a one-shot is left over in the phase {trial.phase}")
         elif trial.running is not None:

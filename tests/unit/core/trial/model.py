@@ -79,6 +79,7 @@ from trialboot.core.trial.events import (
 from trialboot.core.trial.machine import IllegalMoveError
 from trialboot.core.trial.marks import Foretold, why_not_back
 from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.probation import ABRUPT_ENDS
 from trialboot.core.trial.values import Decision, Failure, Trial
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
@@ -392,7 +393,7 @@ class Model(Laws):
         """Tell what a snapshot finds: first that the default is lost, then what is wanted."""
         trial = self.trial(world)
         is_seen = trial.pinned and not self.is_lost(world)
-        lost = is_seen and world.default != self.known_good(world)
+        lost = is_seen and world.default != self.default(world)
         found = self.tell(world, "the default is lost", DAMAGE) if lost else []
         world = found[-1][1]._replace(drifted=False) if found else world
         return [*found[:-1], *self.tell(world, f"seen: {world.wanted}", self.seen(world))]
@@ -405,7 +406,7 @@ class Model(Laws):
         left = found[-1][1]
         if left.stage is not Stage.FINISH or left.running is None:
             return found
-        policy = POLICIES[self.acts(left), left.cordons]
+        policy = POLICIES[self.acts(left), left.cordons, left.probation]
         event = overtaking(self.shelf.decisions[left.stored], self.booted(left), policy)
         told = self.tell(left, f"booted: {left.running}", event) if event else found[-1:]
         return [*found[:-1], *told]
@@ -530,7 +531,8 @@ class Model(Laws):
         # After a power cut the rest of a decision may set it again.
         is_settled = not self.shelf.decisions[world.stored].todo
         tries = world.tries + (nature is Nature.DEAD and is_settled and not world.stray)
-        self.demand(tries <= 2, "loop: a boot set that dies is started again and again")
+        most = ABRUPT_ENDS + 1 if world.probation else 2  # one start may leave no trace
+        self.demand(tries <= most, "loop: a boot set that dies is started again and again")
         return world._replace(tried=True, tries=tries)
 
     def _fails_on_purpose(self, world: World) -> bool:

@@ -13,12 +13,23 @@ import pytest
 from tests.unit.core.trial import model
 from tests.unit.core.trial.explorer import DEPTH, Explorer
 from tests.unit.core.trial.fleet_model import FleetModel
+from tests.unit.core.trial.probation_model import ProbationModel
 from tests.unit.core.trial.world import Family
 from tests.unit.core.verify.mutants import mutants_of
 from trialboot.cluster import cordon
 from trialboot.core.fleet import armed, turn
 from trialboot.core.record import parse, plain
-from trialboot.core.trial import arming, booting, curing, drill, ending, machine, marks
+from trialboot.core.trial import (
+    arming,
+    booting,
+    curing,
+    drill,
+    ending,
+    guard,
+    machine,
+    marks,
+    probation,
+)
 from trialboot.core.trial.actions import Secure
 from trialboot.core.trial.values import Decision
 
@@ -43,10 +54,33 @@ def test_no_reboot_tries_a_candidate_that_has_no_permission() -> None:
     assert not explorer.broken, f"{seen}\n{explorer.told()}"
 
 
+def test_no_accident_on_probation_breaks_a_law() -> None:
+    explorer = Explorer(model=ProbationModel())
+    explorer.explore(DEPTH - 1)
+    seen = explorer.summary(DEPTH - 1)
+    print(seen)
+    for decision in explorer.model.shelf.decisions:
+        assert parse(Decision, json.loads(json.dumps(plain(decision)))) == decision
+    assert not explorer.broken, f"{seen}\n{explorer.told()}"
+
+
 # --- a wrong law is found out -------------------------------------------------------------------
 
 NEAR: Final = 4
-LAW: Final = (machine, booting, arming, curing, drill, ending, marks, armed, turn, cordon)
+LAW: Final = (
+    machine,
+    booting,
+    arming,
+    curing,
+    drill,
+    ending,
+    marks,
+    armed,
+    turn,
+    cordon,
+    guard,
+    probation,
+)
 MUTANTS: Final = {mutant.name: mutant for module in LAW for mutant in mutants_of(module)}
 CONDEMNED_ONCE: Final = "isinstance(once, Choice) and is_condemned(trial, once.boot_set)"
 CURES: Final = (
@@ -226,6 +260,32 @@ def _broken(family: Family = Family.LIFE) -> dict[str, list[str]]:
     for story in explorer.broken.values():
         assert 1 <= len(story) <= NEAR + 9, "the shortest story, and what calm makes of it"
     return explorer.broken
+
+
+ON_PROBATION: Final = {
+    "unbootable: the loader's default does not come up": "guard.lowered: runs_previous(trial) -> False",
+    "lost: the record does not name what is pinned": (
+        "guard.raised: () if probation.guard else (PinKnownGood(earlier),) -> ()"
+    ),
+    "loop: a node stays on a kernel that crashes in each boot": (
+        "probation.after_boot: is_identified and (failure := _failure(trial, event)) -> False"
+    ),
+    "a power cut alone has failed a change": (
+        "probation._failure: not has_failed(probation) -> has_failed(probation)"
+    ),
+    "a node that crashed as often before blames the change": (
+        "probation.has_failed: CRASHES + ALLOWANCE * probation.usual_crashes -> CRASHES"
+    ),
+}
+"""The law -> a mutant that has to break it."""
+
+
+@pytest.mark.parametrize(("law", "mutant"), ON_PROBATION.items())
+def test_wrong_probation_rule_breaks_its_law(law: str, mutant: str) -> None:
+    explorer = Explorer(model=ProbationModel())
+    with MUTANTS[mutant].alive():
+        explorer.explore(NEAR - 2)
+    assert law in explorer.broken
 
 
 class _OneFamilyOfFleet(_OneFamily, FleetModel):

@@ -8,8 +8,9 @@ import pytest
 from tests.unit.core.trial.test_standstill import GOOD, MENU, NEW, OTHER, TRIAL
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.menu import KEXEC, OWN_BLOCK, Carrier
+from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.staging import Shutdown, candidate_to_start
-from trialboot.core.trial.values import Choice
+from trialboot.core.trial.values import Choice, Probation
 from trialboot.core.words import Phase
 
 ASKING = replace(MENU, once="new", carrier=Carrier(KEXEC, "/boot/grub"))
@@ -26,6 +27,13 @@ NOW = Shutdown(
 
 def test_the_armed_candidate_is_started() -> None:
     assert candidate_to_start(NOW) == OTHER
+
+
+def test_known_good_on_probation_is_started_while_the_previous_one_is_the_default() -> None:
+    assert TRIAL.candidate
+    probation = Probation(blessed=TRIAL.candidate, since=NEVER, guard=TRIAL.candidate.entry)
+    trial = Trial(known_good=NEW, previous=GOOD, pinned=True, probation=probation)
+    assert candidate_to_start(replace(NOW, trial=trial)) == OTHER
 
 
 @pytest.mark.parametrize(

@@ -13,6 +13,7 @@ fills up, a loader that takes no writes, a vault that is damaged, somebody else 
 from dataclasses import replace
 from enum import IntEnum, auto
 from functools import cache
+from itertools import product
 from typing import Final, NamedTuple
 
 from tests.unit.core.verify.samples import boot_set
@@ -26,6 +27,7 @@ from trialboot.core.trial.actions import (
     Tell,
     Unpin,
 )
+from trialboot.core.trial.bootend import BootEnd
 from trialboot.core.trial.events import (
     BootPartitionFull,
     Damaged,
@@ -112,6 +114,15 @@ class Outage(Word):
     NONE = "nothing else is broken"
     CLUSTER = "the cluster is broken"
     NODE = "another package breaks the node"
+
+
+class Decay(Word):
+    """How FIRST ends in each boot, from some time after its blessing on."""
+
+    NONE = "first stays sound"
+    LATE = "first panics in each boot from now on"
+    SILENT = "first dies without a trace in each boot from now on"
+    EARLY = "first dies before any program runs from now on"
 
 
 class Ability(Word):
@@ -231,12 +242,23 @@ class World(NamedTuple):
     outage: Outage = Outage.NONE
     victim: tuple[str, Outage] | None = None
     """The boot set that was last rolled back only because of an outage, and that outage."""
+    probation: bool = False
+    """A blessing begins a probation."""
+    decay: Decay = Decay.NONE
+    ends: tuple[BootEnd, ...] = ()
+    """What this boot has found about the end of the last one."""
+    resets: int = 0
+    """How often the machine was started since the blessing."""
+    crashed: bool = False
+    """FIRST has left proof of a crash."""
+    crashed_before: bool = False
 
 
 POLICIES: Final = {
-    (armed, cordons): Policy(armed=armed, cordon_at_rest=cordons)
-    for armed in (False, True)
-    for cordons in (False, True)
+    (armed, cordons, probation): Policy(
+        armed=armed, cordon_at_rest=cordons, probation_seconds=86400.0 * probation
+    )
+    for armed, cordons, probation in product((False, True), repeat=3)
 }
 
 
@@ -257,7 +279,9 @@ class Shelf:
 
     def step(self, world: World, event: Event) -> tuple[Decision, int]:
         """Decide, and number what is stored of the decision."""
-        return self._step(world.stored, POLICIES[world.armed, world.cordons], event)
+        return self._step(
+            world.stored, POLICIES[world.armed, world.cordons, world.probation], event
+        )
 
     def _decide(self, stored: int, policy: Policy, event: Event) -> tuple[Decision, int]:
         decision = step(self.decisions[stored].trial, event, policy)

@@ -1,0 +1,336 @@
+"""Crashes, power cuts and recalls after a blessing, and the guard of the boot loader."""
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from tests.unit.core.verify.samples import boot_set
+from trialboot.core.facts import BootId, EntryId, Unknown
+from trialboot.core.timestamp import Timestamp
+from trialboot.core.trial import events, giving_back
+from trialboot.core.trial.actions import BootOnce, ForgetOnce, PinKnownGood, Repair, Secure, Tell
+from trialboot.core.trial.bootend import BootEnd, Ending
+from trialboot.core.trial.guard import seen_again
+from trialboot.core.trial.machine import step
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.probation import why_crashed, why_no_recall
+from trialboot.core.trial.reboot import boots_another, why_held_back
+from trialboot.core.trial.values import (
+    Choice,
+    Decision,
+    Drill,
+    Failure,
+    Policy,
+    Probation,
+    Trial,
+    default_of,
+    guard_of,
+)
+from trialboot.core.verify.verdict import Verdict
+from trialboot.core.words import Outcome, Phase
+
+EARLIER, AT, LATER = (Timestamp(f"2026-01-{day}T00:00:00Z") for day in ("09", "10", "20"))
+POLICY = Policy(armed=True, probation_seconds=7 * 86400.0)
+OLD, NEW, NEXT = (Choice(entry=EntryId(n), boot_set=boot_set(n)) for n in ("old", "new", "next"))
+BOOT = BootId("b")
+PANIC = "Kernel panic - not syncing: Fatal exception"
+BLESSED = Trial(
+    boot=BOOT,
+    running=NEW,
+    known_good=NEW.boot_set,
+    previous=OLD.boot_set,
+    pinned=True,
+    probation=Probation(blessed=NEW, since=AT),
+)
+GUARDED = replace(BLESSED, probation=Probation(blessed=NEW, since=AT, guard=NEW.entry))
+DISPLACED = replace(GUARDED, running=OLD)
+RECALL = events.Recalled(at=AT, fingerprint=NEW.boot_set.fingerprint, why="it loses data")
+UNKEPT = events.KeepFailed(at=AT, boot=BOOT, why="damaged")
+DRILL = Drill(failure=Failure.PANIC, at=AT, boot=BOOT)
+
+
+def seen(wanted: Choice | Unknown = NEW, once: Choice | None = NEW, **more: Any) -> events.Seen:
+    return replace(events.Seen(at=AT, wanted=wanted, once=once), **more)
+
+
+def ended(trial: Trial, how: Ending, runs: Choice | Unknown = NEW, **more: Any) -> Decision:
+    """End the running boot in this way, and return the decision on the next one."""
+    assert trial.running
+    boot = BootId(f"{trial.boot}+")
+    end = BootEnd(
+        boot=more.pop("ended_boot", trial.boot),
+        found_in=boot,
+        at=AT,
+        release=trial.running.boot_set.release,
+        how=how,
+        lines=more.pop("lines", ("BUG: null pointer", PANIC)),
+    )
+    ends = (*more.pop("past", ()), end)
+    event = events.Booted(at=AT, boot=boot, running=runs, once_pending=False, ends=ends)
+    return step(trial, replace(event, **more), POLICY)
+
+
+def after(trial: Trial, *hows: Ending, **more: Any) -> Trial:
+    for how in hows:
+        trial = ended(trial, how, **more).trial
+    return trial
+
+
+def kinds(decision: Decision) -> str:
+    return " ".join(type(action).__name__ for action in decision.todo)
+
+
+def old_panic(at: Timestamp = EARLIER, release: str = OLD.boot_set.release) -> BootEnd:
+    return BootEnd(
+        boot=BootId("x"), found_in=BootId("y"), at=at, release=release, how=Ending.PANIC
+    )
+
+
+# --- the guard
+
+
+def test_blessing_begins_a_probation_unless_it_is_turned_off() -> None:
+    trial = Trial(phase=Phase.TRIAL, boot=BOOT, running=NEW, candidate=NEW, pinned=True)
+    sound = events.Judgement(boot=BOOT, at=AT, verdict=Verdict(outcome=Outcome.SOUND))
+    assert step(trial, sound, POLICY).trial.probation == BLESSED.probation
+    assert step(trial, sound, Policy(armed=True)).trial.probation is None
+
+
+def test_guard_sets_the_one_shot_before_it_moves_the_default() -> None:
+    todo = (BootOnce(NEW.entry), PinKnownGood(OLD.boot_set))
+    assert step(BLESSED, seen(once=None), POLICY) == Decision(trial=GUARDED, todo=todo)
+    assert (default_of(BLESSED), default_of(GUARDED)) == (NEW.boot_set, OLD.boot_set)
+
+
+def test_consumed_one_shot_is_set_again_and_a_pending_one_is_left() -> None:
+    assert step(GUARDED, seen(once=None), POLICY).todo == (BootOnce(NEW.entry),)
+    assert step(GUARDED, seen(), POLICY) == Decision(trial=GUARDED)
+    assert seen_again(GUARDED, GUARDED, seen()) is None
+
+
+@pytest.mark.parametrize(
+    "event",
+    [
+        seen(NEXT),
+        seen(Unknown("unread")),
+        seen(crowded=True),
+        seen(replace(NEW, obstacles=("no one-shot",))),
+    ],
+)
+def test_guard_ends_when_no_one_shot_can_boot_the_known_good(event: events.Seen) -> None:
+    todo = (ForgetOnce(), PinKnownGood(NEW.boot_set))
+    assert step(GUARDED, event, POLICY) == Decision(trial=BLESSED, todo=todo)
+    assert seen_again(GUARDED, BLESSED, event) == replace(event, once=None)
+    assert guard_of(step(BLESSED, replace(event, once=None), POLICY).trial) is None
+
+
+def test_foreign_one_shot_ends_the_guard_and_stays() -> None:
+    event = seen(once=NEXT)
+    assert step(GUARDED, event, POLICY).todo == (PinKnownGood(NEW.boot_set),)
+    assert seen_again(GUARDED, BLESSED, event) == event
+
+
+def test_drill_ends_the_guard_and_its_panic_is_not_counted() -> None:
+    trial = step(replace(GUARDED, drill=DRILL), seen(), POLICY).trial
+    assert guard_of(trial) is None
+    assert after(trial, Ending.PANIC).probation == BLESSED.probation
+    assert step(trial, UNKEPT, POLICY).trial.known_good == OLD.boot_set
+
+
+def test_boot_set_that_did_not_come_up_never_becomes_the_default() -> None:
+    decision = step(DISPLACED, seen(NEXT), POLICY)
+    assert (decision.trial.known_good, decision.trial.condemned) == (OLD.boot_set, ())
+    assert decision.todo == (ForgetOnce(),)
+    assert step(DISPLACED, seen(at=LATER), POLICY).trial == DISPLACED
+
+
+def test_probation_ends_only_by_a_trusted_clock_or_by_the_key() -> None:
+    assert step(GUARDED, seen(at=LATER, clock_is_right=False), POLICY).trial == GUARDED
+    for over in (step(GUARDED, seen(at=LATER), POLICY), step(GUARDED, seen(), Policy(armed=True))):
+        assert (over.trial.probation, kinds(over)) == (None, "ForgetOnce PinKnownGood")
+
+
+def test_repair_and_a_full_boot_partition_respect_the_guard() -> None:
+    damaged = events.Damaged(at=AT, why=("apt has removed its modules",))
+    assert step(GUARDED, damaged, POLICY).todo == (Repair(OLD.boot_set),)
+    full = events.BootPartitionFull(at=AT, fingerprint=OLD.boot_set.fingerprint, why="full")
+    assert (kinds(step(GUARDED, full, POLICY)), kinds(step(BLESSED, full, POLICY))) == (
+        "",
+        "GiveUp",
+    )
+
+
+def test_damaged_previous_known_good_is_given_up_instead_of_becoming_the_default() -> None:
+    decision = step(GUARDED, UNKEPT, POLICY)
+    assert (default_of(decision.trial), decision.trial.previous) == (NEW.boot_set, None)
+    assert decision.todo == (ForgetOnce(),)
+
+
+def test_disarming_deletes_the_one_shot_and_ends_the_probation() -> None:
+    decision = step(GUARDED, seen(NEXT), Policy())
+    assert kinds(decision) == "ForgetOnce Unpin Tell"
+    assert giving_back.after(decision, 2).trial.probation is None
+
+
+def test_blessing_the_previous_one_by_hand_leaves_no_way_to_the_new_one() -> None:
+    decision = step(DISPLACED, events.Blessed(at=AT, boot=BOOT, why="stay"), POLICY)
+    assert (decision.trial.previous, decision.trial.probation) == (None, None)
+    assert ForgetOnce() in decision.todo
+
+
+# --- crashes
+
+
+def test_first_panic_holds_the_fleet_and_sends_an_event() -> None:
+    decision = ended(GUARDED, Ending.PANIC)
+    words = f"{NEW.boot_set.release} has crashed once on probation: {PANIC}"
+    assert why_crashed(decision.trial) == words
+    (tell,) = decision.todo
+    assert isinstance(tell, Tell)
+    assert (tell.desired.cordoned, tell.desired.notices[0].reason) == (False, "Crashed")
+    assert not why_crashed(step(decision.trial, events.Retried(at=AT), POLICY).trial)
+
+
+def test_second_crash_goes_back_once() -> None:
+    decision = ended(after(GUARDED, Ending.PANIC, lines=()), Ending.WATCHDOG)
+    assert kinds(decision) == "Tell Secure Reboot"
+    assert Secure(OLD.boot_set) in decision.todo
+    (failed,) = decision.trial.condemned
+    assert failed.why.endswith("has crashed twice on probation: the watchdog reset the machine")
+    assert "Reboot" not in kinds(ended(decision.trial, Ending.PANIC))
+
+
+def test_power_cuts_hold_nobody_and_only_the_third_fails_the_change() -> None:
+    trial = after(GUARDED, Ending.ORDERLY, Ending.UNKNOWN, Ending.UNKNOWN)
+    assert (trial.phase, why_crashed(trial), trial.wants_reboot) == (Phase.STEADY, "", "")
+    assert "ended without a shutdown 3 times" in after(trial, Ending.UNKNOWN).condemned[0].why
+
+
+def test_crashes_from_before_the_change_raise_the_limits() -> None:
+    trial = after(GUARDED, Ending.PANIC, Ending.PANIC, past=(old_panic(),))
+    assert (trial.phase, why_crashed(trial)) == (Phase.STEADY, "")
+    assert why_crashed(after(trial, Ending.PANIC))
+    assert after(trial, Ending.PANIC, Ending.PANIC).phase is Phase.CONDEMNED
+
+
+def test_old_crashes_and_those_of_failed_kernels_excuse_nothing() -> None:
+    failed = after(GUARDED, Ending.PANIC, Ending.PANIC).condemned[0]
+    trial = replace(GUARDED, forgiven=(replace(failed, release="bad"),))
+    past = (old_panic(Timestamp("2025-01-01T00:00:00Z")), old_panic(release="bad"))
+    assert why_crashed(after(trial, Ending.PANIC, past=past))
+
+
+def test_crash_of_another_boot_set_is_not_counted() -> None:
+    assert after(replace(GUARDED, running=NEXT), Ending.PANIC).probation == GUARDED.probation
+
+
+def test_crash_before_the_daemon_ran_is_counted_by_its_release() -> None:
+    trial = after(GUARDED, Ending.PANIC, runs=OLD, ended_boot=BootId(""))
+    assert why_crashed(trial)
+    assert trial.wants_reboot
+
+
+def test_starts_that_never_come_up_fail_the_change_without_a_reboot() -> None:
+    trial = after(GUARDED, Ending.ORDERLY, Ending.ORDERLY, runs=OLD)
+    assert trial.wants_reboot == f"{NEW.boot_set.release} has not booted"
+    decision = ended(trial, Ending.ORDERLY, OLD)
+    assert (kinds(decision), decision.trial.wants_reboot) == ("ForgetOnce Tell", "")
+    assert (decision.trial.phase, decision.trial.known_good) == (Phase.CONDEMNED, OLD.boot_set)
+
+
+def test_failure_without_a_guard_pins_the_previous_one_that_runs() -> None:
+    decision = ended(after(BLESSED, Ending.PANIC), Ending.PANIC, OLD)
+    assert kinds(decision) == "PinKnownGood ForgetOnce Tell"
+
+
+@pytest.mark.parametrize(
+    ("how", "more", "asks"),
+    [
+        (Ending.ORDERLY, {"instead": events.PICKED}, False),
+        (Ending.ORDERLY, {"needed_by": "an offline update"}, True),
+        (Ending.UNKNOWN, {"once_pending": True}, True),
+    ],
+)
+def test_explained_boot_of_the_previous_one_counts_for_nothing(
+    how: Ending, more: dict[str, Any], *, asks: bool
+) -> None:
+    trial = after(DISPLACED, how, runs=OLD, **more)
+    assert (trial.probation, trial.once_lost) == (GUARDED.probation, False)
+    assert bool(trial.wants_reboot) is asks
+
+
+def test_host_that_loses_two_one_shots_stays_on_the_previous_one_without_a_failure() -> None:
+    trial = after(GUARDED, Ending.ORDERLY, runs=OLD, unproven="the variable is gone")
+    assert trial.wants_reboot
+    assert not after(trial, Ending.ORDERLY).once_lost
+    trial = after(trial, Ending.ORDERLY, runs=OLD, once_pending=True)
+    assert (trial.known_good, trial.condemned, trial.wants_reboot) == (OLD.boot_set, (), "")
+    assert "loses one-shots" in trial.loses_once
+
+
+def test_no_reboot_without_a_way_back_or_out_of_another_boot_set() -> None:
+    once = after(BLESSED, Ending.PANIC)
+    armed = replace(once, phase=Phase.ARMED, candidate=NEXT)
+    for trial, runs in ((replace(once, previous=None), NEW), (once, NEXT), (armed, NEXT)):
+        decision = ended(trial, Ending.PANIC, runs)
+        assert "Reboot" not in kinds(decision)
+        assert "twice" in why_crashed(decision.trial)
+
+
+def test_failure_waits_until_it_is_known_what_runs() -> None:
+    trial = after(after(GUARDED, Ending.PANIC), Ending.PANIC, runs=Unknown("unread"))
+    assert step(trial, seen(once=None), POLICY).todo == ()
+    known = events.Booted(at=AT, boot=trial.boot, running=NEW, once_pending=False)
+    assert kinds(step(trial, known, POLICY)) == "Tell Secure Reboot"
+
+
+# --- a recall
+
+
+@pytest.mark.parametrize(
+    ("trial", "todo"),
+    [
+        (GUARDED, "ForgetOnce Tell"),
+        (replace(BLESSED, probation=None), "PinKnownGood Tell"),
+        (replace(BLESSED, phase=Phase.ARMED, candidate=NEXT), "ForgetOnce PinKnownGood Tell"),
+    ],
+)
+def test_recall_moves_the_default_and_asks_for_one_reboot(trial: Trial, todo: str) -> None:
+    decision = step(trial, RECALL, POLICY)
+    trial = decision.trial
+    assert (kinds(decision), default_of(trial), trial.cordon) == (todo, OLD.boot_set, False)
+    assert trial.condemned[0].recalled
+    assert "it loses data" in trial.wants_reboot
+    assert step(trial, RECALL, POLICY) == Decision(trial=trial)
+    assert not after(trial, Ending.ORDERLY).wants_reboot
+
+
+def test_reboot_after_a_recall_is_not_held_back() -> None:
+    trial = step(GUARDED, RECALL, POLICY).trial
+    unread = Unknown("unread")
+    outlook = Outlook(
+        taken_at=AT,
+        boot=BOOT,
+        running=NEW,
+        wanted=NEW,
+        next_entry=unread,
+        once_pending=False,
+        changes=unread,
+        sentence="",
+        protection=unread,
+    )
+    assert (why_held_back(trial, outlook), boots_another(trial, outlook)) == ("", True)
+    assert "is recalled" in why_held_back(after(trial, Ending.ORDERLY, runs=OLD), outlook)
+
+
+@pytest.mark.parametrize("change", [{"previous": None}, {"phase": Phase.TRIAL}, {"pinned": False}])
+def test_recall_changes_nothing_where_it_cannot_be_followed(change: dict[str, Any]) -> None:
+    trial = replace(BLESSED, probation=None, **change)
+    assert why_no_recall(trial, RECALL.fingerprint)
+    assert step(trial, RECALL, POLICY) == Decision(trial=trial)
+
+
+def test_recall_is_undone_if_the_previous_known_good_is_damaged() -> None:
+    trial = step(step(BLESSED, RECALL, POLICY).trial, UNKEPT, POLICY).trial
+    assert (trial.known_good, trial.condemned, trial.wants_reboot) == (NEW.boot_set, (), "")

@@ -1,0 +1,46 @@
+"""What a shutdown and a removal do to a boot loader that guards a probation."""
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.unit.loaders.host_folder import SIMPLE
+from tests.unit.workers.fleet_host import armed_node
+from trialboot.core.loaders.menu import KNOWN_GOOD
+from trialboot.core.timestamp import NEVER
+from trialboot.core.trial.values import Decision, Probation, Trial
+from trialboot.workers import take_turn, uninstall
+from trialboot.writers import store
+
+
+@pytest.fixture
+def node(tmp_path: Path) -> Any:
+    """A node whose default is the previous known-good, with a one-shot for the new one."""
+    made = armed_node(tmp_path)
+    armed = made.arm(seen=False)
+    new = armed.candidate
+    trial = Trial(
+        known_good=new.boot_set,
+        previous=armed.known_good,
+        pinned=True,
+        probation=Probation(blessed=new, since=NEVER, guard=new.entry),
+    )
+    store.save_decision(made.host, Decision(trial=trial))
+    return made
+
+
+def test_shutdown_leaves_the_guard_as_it_is(node: Any, capsys: pytest.CaptureFixture[str]) -> None:
+    take_turn.work(node.host)
+    assert (node.boots(), capsys.readouterr().out) == (SIMPLE, "")
+
+
+def test_shutdown_deletes_the_one_shot_of_an_entry_that_packages_have_changed(node: Any) -> None:
+    node.node.write("/boot/initrd.img-6.12.117-amd64", "another one")
+    take_turn.work(node.host)
+    assert node.boots() == KNOWN_GOOD
+
+
+def test_removal_deletes_the_one_shot_of_the_guard(node: Any) -> None:
+    uninstall.work(node.host)
+    assert f"next_entry={SIMPLE}" not in node.host.read_text("/boot/grub/grubenv")
