@@ -10,6 +10,7 @@ from tests.unit.workers.fleet_host import armed_node
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.values import Decision, Probation, Trial
+from trialboot.loaders.menu_files import read_menu
 from trialboot.workers import take_turn, uninstall
 from trialboot.writers import store
 
@@ -42,5 +43,6 @@ def test_shutdown_deletes_the_one_shot_of_an_entry_that_packages_have_changed(no
 
 
 def test_removal_deletes_the_one_shot_of_the_guard(node: Any) -> None:
+    assert read_menu(node.host).once == SIMPLE
     uninstall.work(node.host)
-    assert f"next_entry={SIMPLE}" not in node.host.read_text("/boot/grub/grubenv")
+    assert not read_menu(node.host).once

@@ -80,6 +80,8 @@ def _is_foreign(event: Seen, guard: Choice) -> bool:
 def _is_over(
     trial: Trial, probation: Probation, event: Seen, policy: Policy, runs: Choice
 ) -> bool:
+    if trial.drill:  # it ends the guard, and a failure of that needs the probation
+        return False
     if not policy.probation_seconds:
         return True
     has_passed = seconds_since(probation.since, event.at) >= policy.probation_seconds

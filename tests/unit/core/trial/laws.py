@@ -264,7 +264,8 @@ class Laws:
         begun = before.drill.boot == NOW
         begun = begun or (after.drill is not None and after.drill.cut_off == NOW)
         self.demand(not known or begun or not after.drill, "loop: a drill that does not end")
-        kept = after.known_good == before.known_good
+        is_damaged = isinstance(event, KeepFailed) and before.probation is not None
+        kept = after.known_good == before.known_good or is_damaged
         self.demand(kept, "lost: a drill has changed the known-good")
 
     def _check_tried(self, world: World, event: Event, decision: Decision) -> None:

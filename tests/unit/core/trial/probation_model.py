@@ -86,7 +86,7 @@ class ProbationModel(Model):
         yield "a reboot in order", self.ended(world, Ending.ORDERLY)
         if world.running == FIRST:
             yield "first panics", self.ended(world, Ending.PANIC)
-        if world.stage is not Stage.OPEN:
+        if world.stage is not Stage.OPEN or world.drifted:  # a snapshot repairs the default first
             return
         if guard_of(self.trial(world)) and world.default == GOOD and world.decay is Decay.NONE:
             yield from ((str(decay), world._replace(decay=decay)) for decay in Decay)

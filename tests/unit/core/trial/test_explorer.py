@@ -263,7 +263,9 @@ def _broken(family: Family = Family.LIFE) -> dict[str, list[str]]:
 
 
 ON_PROBATION: Final = {
-    "unbootable: the loader's default does not come up": "guard.lowered: runs_previous(trial) -> False",
+    "unbootable: the loader's default does not come up": (
+        "guard.lowered: runs_previous(trial) -> False"
+    ),
     "lost: the record does not name what is pinned": (
         "guard.raised: () if probation.guard else (PinKnownGood(earlier),) -> ()"
     ),

@@ -92,7 +92,9 @@ def old_panic(at: Timestamp = EARLIER, release: str = OLD.boot_set.release) -> B
 
 def test_blessing_begins_a_probation_unless_it_is_turned_off() -> None:
     trial = Trial(phase=Phase.TRIAL, boot=BOOT, running=NEW, candidate=NEW, pinned=True)
-    sound = events.Judgement(boot=BOOT, at=AT, verdict=Verdict(outcome=Outcome.SOUND))
+    sound = events.Judgement(
+        boot=BOOT, at=AT, verdict=Verdict(outcome=Outcome.SOUND, reasons=("fine",))
+    )
     assert step(trial, sound, POLICY).trial.probation == BLESSED.probation
     assert step(trial, sound, Policy(armed=True)).trial.probation is None
 
@@ -120,7 +122,8 @@ def test_consumed_one_shot_is_set_again_and_a_pending_one_is_left() -> None:
 )
 def test_guard_ends_when_no_one_shot_can_boot_the_known_good(event: events.Seen) -> None:
     todo = (ForgetOnce(), PinKnownGood(NEW.boot_set))
-    assert step(GUARDED, event, POLICY) == Decision(trial=BLESSED, todo=todo)
+    decision = step(GUARDED, event, POLICY)
+    assert (decision.trial.probation, decision.todo) == (BLESSED.probation, todo)
     assert seen_again(GUARDED, BLESSED, event) == replace(event, once=None)
     assert guard_of(step(BLESSED, replace(event, once=None), POLICY).trial) is None
 

@@ -10,7 +10,7 @@ from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.menu import KEXEC, OWN_BLOCK, Carrier
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.staging import Shutdown, candidate_to_start
-from trialboot.core.trial.values import Choice, Probation
+from trialboot.core.trial.values import Choice, Probation, Trial
 from trialboot.core.words import Phase
 
 ASKING = replace(MENU, once="new", carrier=Carrier(KEXEC, "/boot/grub"))
