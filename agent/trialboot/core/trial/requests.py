@@ -31,6 +31,7 @@ from trialboot.core.trial.values import (
     Hold,
     Policy,
     Trial,
+    default_of,
     guard_of,
     is_cut_off,
     is_known_good,
@@ -204,7 +205,7 @@ def _has_nothing_to_bless(trial: Trial, running: Choice) -> bool:
 def _replaced(trial: Trial, at: Timestamp, running: Choice, words: str) -> Decision:
     """Bless the running boot set without a trial, after it was picked or booted by hand."""
     fingerprint, release = running.boot_set.fingerprint, running.boot_set.release
-    before = trial.previous if is_known_good(trial, running) else trial.known_good
+    before = trial.previous if is_known_good(trial, running) else default_of(trial)
     forget = (ForgetOnce(),) if guard_of(trial) else ()
     if forget and runs_previous(trial):  # the one on probation may no longer come up
         before = None
