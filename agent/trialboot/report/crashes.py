@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping
 from datetime import datetime, timedelta
 from typing import Any
 
-from trialboot.core.timestamp import timestamp_of
+from trialboot.core.timestamp import NEVER, Timestamp, timestamp_of
 from trialboot.core.trial.bootend import BootEnd, Ends
 from trialboot.core.trial.probation import why_crashed
 from trialboot.core.trial.values import Trial, guard_of
@@ -17,15 +17,23 @@ def probation_of(trial: Trial, seconds: float) -> dict[str, Any] | None:
     probation = trial.probation
     if probation is None:
         return None
-    since = datetime.fromisoformat(probation.since.replace("Z", "+00:00"))
     return {
         "since": probation.since,
-        "until": timestamp_of(since + timedelta(seconds=seconds)),
+        "until": _later(probation.since, seconds),
         "guarded": guard_of(trial) is not None,
         "crashes": probation.crashes,
         "abrupt_ends": probation.abrupt_ends,
         "holds_fleet": why_crashed(trial),
     }
+
+
+def _later(at: Timestamp, seconds: float) -> Timestamp:
+    try:
+        return timestamp_of(
+            datetime.fromisoformat(at.replace("Z", "+00:00")) + timedelta(0, seconds)
+        )
+    except (ValueError, OverflowError):  # a damaged record
+        return NEVER
 
 
 def crashes_of(ends: Ends | None) -> dict[str, Any]:

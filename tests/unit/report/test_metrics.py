@@ -16,6 +16,7 @@ from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.fleet import board
 from trialboot.core.packages.transaction import State, Transaction
 from trialboot.core.protection import Protection
+from trialboot.core.trial.bootend import Crashes, Ends
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Condemned, Refused, Trial
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
@@ -199,6 +200,13 @@ def test_every_counter_and_nothing_else_is_named_total() -> None:
         assert family.documentation
 
 
+def test_crashes_are_counted_by_kernel_and_absent_from_an_older_state() -> None:
+    crashed = state(ends=Ends(boot=BootId("b"), crashes=(Crashes(release="7.0", count=2),)))
+    assert of(samples(crashed), "trialboot_crashes_total") == {"7.0": 2}
+    older = {key: value for key, value in crashed.items() if key not in {"crashes", "probation"}}
+    assert of(samples(older), "trialboot_crashes_total") == {}
+
+
 def test_a_host_that_knows_nothing_yet_has_a_whole_page() -> None:
     found = samples(state())
     assert {name for name, _ in found} == {name for name, _ in samples(FULL)} - {
@@ -207,6 +215,7 @@ def test_a_host_that_knows_nothing_yet_has_a_whole_page() -> None:
         "trialboot_next_boot_changes",
         "trialboot_next_boot_risks",
         "trialboot_known_good_whole",
+        "trialboot_crashes_total",
     }
     assert set(of(found, "trialboot_verdict").values()) == {0}
     assert set(of(found, "trialboot_protection").values()) == {0}
