@@ -32,6 +32,7 @@ from trialboot.core.doctor.safety import (
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.menu import GRUB_BLS, KNOWN_GOOD, SAVED, SYSTEMD_BOOT, Menu, MenuEntry
 from trialboot.core.protection import Protection, against_least, is_below
+from trialboot.core.trial.bootend import Keepers
 from trialboot.core.words import Level
 
 GIB: Final = 1 << 30
@@ -65,6 +66,7 @@ DRILLED: Final = LastDrill(
     at="2026-01-01T12:00:00Z", survived=True, text="this host survives a panic: back after 143 s"
 )
 WELL: Final = Examined(
+    keepers=Keepers(pstore="erst"),
     as_root=True,
     menu=MENU,
     uncontrolled="",
@@ -285,6 +287,15 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
         (kept(pinned=False), None, ""),
         ({"autoremove": WHY}, Severity.UNKNOWN, "cannot be read"),
         ({"autoremove": ""}, Severity.LOWERS, "apt may remove the packages of 6.1"),
+    ],
+    "crash evidence": [
+        ({"keepers": None}, None, ""),
+        ({"keepers": Keepers(pstore="erst", kdump=True)}, Severity.FINE, "(erst) and kdump"),
+        (
+            {"keepers": Keepers(watchdog=True)},
+            Severity.NOTE,
+            "looks like a power cut; the watchdog",
+        ),
     ],
     "drill": [
         ({"kept": None}, None, ""),
