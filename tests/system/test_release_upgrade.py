@@ -65,6 +65,11 @@ def test_debian_13_comes_over_an_armed_node_and_is_blessed(node: Node) -> None:
     failed = machine.run(("systemctl", "list-units", "--failed", "--no-legend", "trialboot*"))
     assert failed == "", machine.run(("journalctl", "--no-pager", "--unit=trialboot*"))
 
+    # Without a probation the last boot below uses the kept files.
+    folder = "/etc/trialboot/trialboot.d"
+    machine.run(
+        ("sh", "-c", f"mkdir -p {folder}; echo 'boot.probation_days = 0' >{folder}/a.toml")
+    )
     node.shut_down()
     node.boot()
     assert (node.booted.release, node.booted.is_known_good) == (NEW, False)
