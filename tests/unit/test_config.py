@@ -2,7 +2,7 @@
 
 import os
 import shutil
-from dataclasses import fields
+from dataclasses import fields, replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -66,6 +66,7 @@ mode = "armed"
 [boot]
 least_protection = "panic-only"
 by_kexec = true
+probation_days = 2
 
 [verify]
 minimum_settle_seconds = 1
@@ -133,7 +134,7 @@ def test_a_section_without_keys_is_all_defaults() -> None:
 def test_every_key_is_read() -> None:
     assert parse_config(WHOLE) == Config(
         mode=Mode.ARMED,
-        boot=Boot(least_protection=Least.PANIC_ONLY, by_kexec=True),
+        boot=Boot(least_protection=Least.PANIC_ONLY, by_kexec=True, probation_days=2.0),
         verify=Verify(
             minimum_settle_seconds=1.0,
             settle_seconds=2.5,
@@ -459,4 +460,4 @@ def test_any_text_is_a_configuration_or_refused_by_name(text: str) -> None:
     ],
 )
 def test_mode_unsure_and_the_cordon_at_rest_make_the_policy(text: str, policy: Policy) -> None:
-    assert parse_config(text).policy == policy
+    assert parse_config(text).policy == replace(policy, probation_seconds=7 * 86400.0)
