@@ -215,7 +215,7 @@ def recalled(trial: Trial, event: Recalled, policy: Policy) -> Decision:
     forget = (ForgetOnce(),) if guard_of(trial) or trial.phase is Phase.ARMED else ()
     pin = () if guard_of(trial) else (PinKnownGood(earlier),)
     # It stays in the vault, because the running kernel may use its kept modules and firmware.
-    kept = None if runs_previous(trial) else good
+    kept = None if guard_of(trial) and runs_previous(trial) else good
     trial = replace(without_candidate(trial), known_good=earlier, previous=kept, wants_reboot=why)
     trial = with_story(replace(trial, condemned=(*trial.condemned, failed)), event.at, why)
     words = f"{why}; the next reboot starts {earlier.release}"
