@@ -25,8 +25,10 @@ metadata:
 #   gate      asks    nodes try a change one after the other (the default)
 #             open    all nodes may try it at once: for an urgent fix
 #             closed  no node may try it
-#   soak      30m     how long a successful trial still counts as running
+#   soak      30m     how long a node runs a change in service before others may follow
 #   failures  1       how many failures stop a candidate that 16 nodes have proven; until then, one
+#   first             names or patterns of the nodes that try a change first: "worker-1, canary-*"
+#   recall            changes that all nodes give up: "kernel 6.12.117-amd64"
 apiVersion: v1
 kind: ConfigMap
 metadata:

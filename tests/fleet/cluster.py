@@ -45,6 +45,13 @@ class Story:
     """When it ends, unless the update is everywhere before."""
     is_bad: bool = False
     """The update breaks the network of each node that boots it."""
+    crashes_after: float = 0.0
+    """Seconds of uptime after which the update panics, in each boot; 0: never."""
+    hangs: bool = False
+    """In place of that panic the node hangs for good."""
+    soak: str = "30m"
+    recalled_after: float = 0.0
+    """Hours after the update came out at which the operator recalls it; 0: never."""
     nodes: int = 200
     cohorts: int = 1
     is_silent: bool = False
@@ -61,6 +68,11 @@ class Story:
     """Looks that change nothing are decided on the same board and counted, but not sent."""
     seed: int = 1
 
+    @property
+    def fails_late(self) -> bool:
+        """Whether the story goes on after the update has been accepted everywhere."""
+        return bool(self.crashes_after or self.recalled_after)
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Result:
@@ -69,7 +81,9 @@ class Result:
     most_tried: int
     """The same, in the cohort with the most of them."""
     proven: int
-    """Nodes on which it is the known-good."""
+    """Nodes on which it has become the known-good."""
+    running: int
+    """Nodes that run it at the end."""
     hours: float
     """From its release to the last of them."""
     requests: float
@@ -95,7 +109,7 @@ def make_keys(folder: Path, nodes: int) -> PKI:
 def play(story: Story, keys: PKI, folder: Path) -> Result:
     """Play a story on a cluster of its own, whose nodes are folders here."""
     with ApiServer(keys) as server:
-        server.add_board()
+        server.add_board({"soak": story.soak})
         return Cluster(story, keys, server, folder).run()
 
 
@@ -121,6 +135,8 @@ class Cluster:
         names = names_of(story.nodes + story.liars)
         honest, liars = names[: story.nodes], names[story.nodes :]
         self._cohorts = {name: f"cohort {n % story.cohorts}" for n, name in enumerate(honest)}
+        for name in honest:
+            server.add_node(name)
         self.machines = {
             name: Machine(
                 folder / name,
@@ -155,7 +171,10 @@ class Cluster:
         elif self._story.rebooter is Rebooter.PLAY:
             self._agenda.after(self._story.spread * HOUR, self._play)
         end = self._begin + self._story.days * DAY
-        self._agenda.run(end, lambda: len(self._proven) == len(self.machines))
+        if hours := self._story.recalled_after:
+            recall = {"recall": UPDATE[0].partition(" #")[0]}
+            self._agenda.after(hours * HOUR, partial(self._server.change_board, recall))
+        self._agenda.run(end, lambda: not self._story.fails_late and self._is_everywhere())
         sent = [request for request in self._server.log[before:] if request.path == BOARD_PATH]
         now = self._agenda.seconds
         waited = sum(self._proven.get(name, now) - got for name, got in self._got.items())
@@ -163,12 +182,16 @@ class Cluster:
             tried=sum(self._tried.values()),
             most_tried=max(self._tried.values(), default=0),
             proven=len(self._proven),
+            running=sum(each.running == each.new for each in self.machines.values()),
             hours=(max(self._proven.values(), default=self._begin) - self._begin) / HOUR,
             requests=(len(sent) + self._spared() - spared) * HOUR / waited,
             writes=sum(request.method != "GET" for request in sent),
             idle=self._idle / len(self.machines),
             entries=len(parse_board(self._server.board, "").entries),
         )
+
+    def _is_everywhere(self) -> bool:
+        return len(self._proven) == len(self.machines)
 
     def _spared(self) -> int:
         return sum(machine.count_spared() for machine in self.machines.values())
@@ -229,18 +252,32 @@ class Cluster:
 
     def _come_up(self, name: str, boots: Choice) -> None:
         machine = self.machines[name]
-        is_trial = boots == machine.new and not machine.is_proven
+        is_trial = boots == machine.new and name not in self._proven
         if is_trial:
             self._tried[self._cohorts[name]] += 1
         if is_trial and self._story.is_silent:
             return
         machine.starts(boots)
+        if machine.is_going_back:
+            return
         if is_trial and self._story.is_bad:
             self._soon(MINUTE, 10 * MINUTE, partial(self._judge, name, Outcome.WORSE))
         else:
             self._soon(90, 240, partial(self._judge, name, Outcome.SOUND))
+        if boots == machine.new and self._story.crashes_after:
+            self._agenda.after(self._story.crashes_after, partial(self._crash, name, machine.boot))
         if self._lock == name:
             self._soon(MINUTE, MINUTE, partial(self._start_kured, name))
+
+    def _crash(self, name: str, boot: str) -> None:
+        machine = self.machines[name]
+        if machine.boot != boot or name not in self._rested:
+            return
+        self._rested.discard(name)
+        if self._story.hangs:
+            machine.hangs()
+        else:
+            self._soon(2 * MINUTE, 6 * MINUTE, partial(self._come_up, name, machine.panics()))
 
     def _judge(self, name: str, outcome: Outcome) -> None:
         machine = self.machines[name]
@@ -267,7 +304,7 @@ class Cluster:
         if self._is_wanted(name) and not self._lock:
             self._lock = name
             self._soon(MINUTE, 5 * MINUTE, partial(self._reboot_at_rest, name))
-        if name not in self._proven:
+        if name not in self._proven or self._story.recalled_after:
             self._soon(HOUR / 2, 1.5 * HOUR, partial(self._ask_sentinel, name))
 
     def _start_kured(self, name: str) -> None:

@@ -13,14 +13,15 @@ from typing import Any, NamedTuple
 
 from tests.fleet.agenda import Agenda
 from trialboot.config import Config
+from trialboot.core.bootset import Fingerprint
 from trialboot.core.errors import TrialbootError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.fleet.armed import armed, armed_since, is_answered
 from trialboot.core.fleet.board import Asked, Board
-from trialboot.core.fleet.decision import NEXT_LASTS
+from trialboot.core.fleet.decision import CONFIRMATION_GRACE, NEXT_LASTS
 from trialboot.core.fleet.look import find, remember
 from trialboot.core.fleet.looktimes import Remembered, until_look
-from trialboot.core.fleet.own_entry import LEAVE_LASTS, ThisNode
+from trialboot.core.fleet.own_entry import LEAVE_LASTS, ThisNode, is_soaking
 from trialboot.core.timestamp import seconds_since
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision
@@ -73,6 +74,7 @@ class Looks:
         boot: BootId,
         present: Callable[[], tuple[Decision, Outlook | None, Config]],
         read_board: Callable[[], Board | Unknown | None],
+        recall: Callable[[Fingerprint, str], None],
     ) -> None:
         """`read_board` returns the board for looks that are not sent; None: each must be.
 
@@ -95,7 +97,7 @@ class Looks:
         self._loop = _Timers(host, agenda, self._act_on_timer)
         publisher = StatePublisher(host, self._loop, self._view)
         jobs: Any = SimpleNamespace(start=lambda _unit: self._look())
-        self._looks = FleetLooks(Tools(host, self._loop, publisher, jobs), boot, present)
+        self._looks = FleetLooks(Tools(host, self._loop, publisher, jobs), boot, present, recall)
 
     def learn(self) -> None:
         """Set the time of the next look, as the daemon does once it has handled what came."""
@@ -174,6 +176,9 @@ class Looks:
         candidate = armed(known.trial)
         if asked is None or not (candidate is None or is_answered(candidate, asked)):
             return _Quiet()
+        is_changing = board.rules.recall or known.trial.wants_reboot
+        if is_changing or is_soaking(board, self._node, membership.claim, now):
+            return _Quiet()
         member = self._member(known, now)
         found = find(board, member, now=now)
         after = remember(board, member, found, boot=self._boot, now=now)
@@ -198,6 +203,7 @@ class Looks:
             wanted=known.wanted or Unknown("nothing waits"),
             since=since,
             must_call=is_overdue and not rebootflag.is_others(self._host),
+            is_control_plane=known.last.is_control_plane if known.last else None,
         )
 
     def _forget(self) -> None:
@@ -218,5 +224,5 @@ class Looks:
 def _until_rules_change(board: Board, times: list[str], now: str) -> float:
     """Return the seconds until an entry or a permission comes to an age at which it means less."""
     ages = [seconds_since(at, now) for at in times]
-    terms = (board.rules.soak, NEXT_LASTS, LEAVE_LASTS)
+    terms = (board.rules.soak, board.rules.soak + CONFIRMATION_GRACE, NEXT_LASTS, LEAVE_LASTS)
     return min((term - age for term in terms for age in ages if age < term), default=inf)

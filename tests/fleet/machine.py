@@ -6,6 +6,7 @@ snapshot would read is given.
 
 import shutil
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
@@ -13,27 +14,30 @@ from typing import Any, Final
 from tests.fakes import kubelet
 from tests.fakes.folder import folder_host, write
 from tests.fakes.pki import PKI
-from tests.fleet.agenda import Agenda
+from tests.fleet.agenda import DAY, Agenda
 from tests.fleet.looks import Looks
 from tests.unit.core.trial.test_machine import choice
 from tests.unit.core.trial.test_reboot import OUTLOOK
+from trialboot.cluster.api import STRATEGIC, Api
 from trialboot.config import read_config
-from trialboot.core.errors import HostError, TrialbootError
+from trialboot.core.bootset import Fingerprint
+from trialboot.core.errors import ClusterError, HostError, TrialbootError
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.fleet.armed import armed_candidate
 from trialboot.core.fleet.board import Asked, Board, Candidate, Waiting
 from trialboot.core.fleet.turn import GoingDown, Move, take_turn
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce
-from trialboot.core.trial.events import Booted, Event, Judgement, Seen
+from trialboot.core.trial.bootend import BootEnd, Ending
+from trialboot.core.trial.events import Booted, Event, Judgement, Recalled, Seen
 from trialboot.core.trial.may_reboot import against_reboot
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.reboot import boots_another, why_held_back
-from trialboot.core.trial.values import Choice, Decision, Phase
+from trialboot.core.trial.values import Choice, Decision, Phase, default_of
 from trialboot.core.verify.verdict import Outcome, Verdict
 from trialboot.daemon import performing
 from trialboot.nextboot.waiting import asks_others, is_waiting
-from trialboot.workers import ask_fleet
+from trialboot.workers import ask_fleet, node
 from trialboot.writers import rebootflag, store
 
 UPDATE: Final = ("kernel 6.12.117 #1 SMP Debian 6.12.117-1",)
@@ -79,6 +83,7 @@ class Machine:
         self._once: EntryId | None = None
         self._candidate = Candidate(parts=UPDATE, like=like)
         self._boots = 0
+        self._ends: tuple[BootEnd, ...] = ()
         self._spared = 0
         self.starts(self.old)
 
@@ -89,6 +94,10 @@ class Machine:
         self._boots += 1
         self.boot = BootId(f"{self.name}-{self._boots}")
         self.running = running
+        self.is_going_back = False
+        self._ends = tuple(
+            end if end.found_in else replace(end, found_in=self.boot) for end in self._ends
+        )
         shutil.rmtree(self.host.path("/run"), ignore_errors=True)
         write(self.host.root, "/proc/sys/kernel/random/boot_id", f"{self.boot}\n")
         write(self.host.root, "/proc/uptime", "0.00 0.00\n")
@@ -101,7 +110,10 @@ class Machine:
             boot=self.boot,
             present=lambda: (self.decision, self.outlook, self._config),
             read_board=self._read_board,
+            recall=self._recall,
         )
+        if running == self.new:
+            self._report_boot()
         self.decision = performing.finish(self.decision, self)
         self._snapshot()
         self._looks.learn()
@@ -119,6 +131,8 @@ class Machine:
         was_proven = self.is_proven
         self._advance(Judgement(boot=self.boot, at=self.host.moment(), verdict=verdict))
         if self.is_proven and not was_proven:
+            with suppress(ClusterError):
+                node.work(self.host)  # it lifts the cordon, without which no soak begins
             self._snapshot()
         self._looks.learn()
 
@@ -146,10 +160,41 @@ class Machine:
             self._once = candidate.entry
             store.remove(self.host, store.WAITING)
         assert turn.move is not Move.TAKE_BACK, "it has known its fleet since it was installed"
-        once, self._once = self._once, None
-        choices = {choice.entry: choice for choice in (self.old, self.new)}
-        good = self.decision.trial.known_good
-        return choices[once] if once else next(c for c in choices.values() if c.boot_set == good)
+        return self._load()
+
+    def hangs(self) -> None:
+        """Stop for good, without a word."""
+        self._looks.end()
+
+    def panics(self) -> Choice:
+        """Crash, and leave a log in pstore; return what boots then."""
+        self._looks.end()
+        self._spared, self._looks.spared = self.count_spared(), 0
+        end = BootEnd(
+            boot=self.boot,
+            found_in=BootId(""),
+            at=self.host.moment(),
+            release=self.running.boot_set.release,
+            how=Ending.PANIC,
+            lines=("Kernel panic - not syncing: Fatal exception",),
+        )
+        self._ends = (*self._ends, end)
+        return self._load()
+
+    def _load(self) -> Choice:
+        """Choose as the boot loader does: the one-shot, which is then gone, or the default."""
+        once, self._once = self._once_choice(), None
+        default = default_of(self.decision.trial)
+        return once or next(each for each in (self.old, self.new) if each.boot_set == default)
+
+    def _once_choice(self) -> Choice | None:
+        return next((each for each in (self.old, self.new) if each.entry == self._once), None)
+
+    def _report_boot(self) -> None:
+        """Write this boot's id to the Node, as the kubelet does. Only a soak reads it."""
+        patch = {"status": {"nodeInfo": {"bootID": self.boot}}}
+        with suppress(ClusterError), Api(self.host) as api:
+            api.patch(f"/api/v1/nodes/{self.name}/status", patch, STRATEGIC)
 
     # --- what it answers ------------------------------------------------------------------------
 
@@ -196,7 +241,7 @@ class Machine:
     def _snapshot(self) -> None:
         """Look at the next boot, and tell the trial first what runs, and then what is wanted."""
         trial = self.decision.trial
-        waits = trial.candidate if is_waiting(self.host, trial) else None
+        waits = trial.candidate if is_waiting(self.host, trial) else self._once_choice()
         changes = trial.known_good is not None and trial.known_good != self._wanted.boot_set
         self.outlook = replace(
             OUTLOOK,
@@ -214,17 +259,28 @@ class Machine:
         store.save(self.host, store.OUTLOOK, self.outlook)
         at, pending = self.outlook.taken_at, waits is not None
         booted = Booted(
-            at=at, boot=self.boot, running=self.running, once_pending=pending, once=waits
+            at=at,
+            boot=self.boot,
+            running=self.running,
+            once_pending=pending,
+            once=waits,
+            ends=self._ends,
         )
         self._advance(booted)
-        self._advance(Seen(at=at, wanted=self._wanted, once=waits))
+        if not self.is_going_back:
+            self._advance(Seen(at=at, wanted=self._wanted, once=waits))
+
+    def _recall(self, fingerprint: Fingerprint, why: str) -> None:
+        self._advance(Recalled(at=self.host.moment(), fingerprint=fingerprint, why=why))
+        self._snapshot()
 
     def _advance(self, event: Event) -> None:
         self._looks.catch_up()
-        policy = replace(self._config.policy, armed=True)
+        policy = replace(self._config.policy, armed=True, probation_seconds=7 * DAY)
         try:
             self.decision = performing.advance(self.decision.trial, event, policy, self)
         except RebootingError:
+            self.is_going_back = True
             self._wants_reboot()
 
     # --- what decisions do to the host: called by `performing` ----------------------------------
@@ -255,7 +311,7 @@ class Machine:
                     store.remove(self.host, store.WAITING)
 
     def tell(self, desired: DesiredState) -> None:
-        """Store what the Node object should say. Cordons are not simulated."""
+        """Store what the Node object should say. Only a blessing is delivered."""
         store.save_desired(self.host, desired)
 
     def reboot(self, why: str) -> None:

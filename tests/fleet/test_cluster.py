@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 
 from tests.fakes.apiserver import ApiServer
+from tests.fleet.agenda import MINUTE
 from tests.fleet.cluster import Cluster, Rebooter, Story, make_keys, play
 from tests.unit.core.verify.mutants import mutants_of
 from trialboot.core.fleet import decision
@@ -26,10 +27,33 @@ def test_a_bad_update_is_booted_once(keys, tmp_path, rebooter):
     assert (result.tried, result.proven, result.entries) == (1, 0, 1)
 
 
-def test_a_good_update_gets_everywhere_with_two_writes_a_node(keys, tmp_path):
+def test_a_good_update_gets_everywhere_with_few_writes(keys, tmp_path):
     result = play(replace(GOOD, rebooter=Rebooter.KURED), keys, tmp_path)
     assert (result.tried, result.proven, result.idle) == (NODES, NODES, 0)
-    assert result.writes == 2 * NODES - 1  # the last one has not told yet that it is sound
+    # A node's trial, and the start and end of its soak; and the worker that offers to go first.
+    assert 2 * NODES < result.writes <= 3 * NODES + 1
+
+
+def test_nobody_follows_a_first_node_that_hangs_in_its_soak(keys, tmp_path):
+    story = replace(GOOD, crashes_after=10 * MINUTE, hangs=True, days=0.25)
+    assert play(story, keys, tmp_path).tried == 1
+
+
+def test_a_kernel_that_panics_in_the_soak_reaches_one_node_and_stays_on_none(keys, tmp_path):
+    result = play(replace(GOOD, crashes_after=10 * MINUTE, days=0.25), keys, tmp_path)
+    assert (result.tried, result.proven, result.running) == (1, 1, 0)
+
+
+def test_a_crash_after_the_soak_stops_the_rollout(keys, tmp_path):
+    result = play(replace(GOOD, crashes_after=50 * MINUTE, days=0.25), keys, tmp_path)
+    assert (result.tried, result.running) == (2, 0)
+
+
+def test_a_recall_takes_all_nodes_back_with_one_reboot_each(keys, tmp_path):
+    result = play(
+        replace(GOOD, rebooter=Rebooter.KURED, recalled_after=5, days=0.6), keys, tmp_path
+    )
+    assert (result.proven, result.running, result.idle) == (NODES, 0, 1)
 
 
 def test_who_is_never_heard_of_again_holds_the_others_back(keys, tmp_path):

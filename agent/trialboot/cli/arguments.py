@@ -3,13 +3,12 @@
 Times are written as 2d, 1h30m, 90s, or as a date with a time.
 """
 
-import re
 from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Callable
 from datetime import datetime, timedelta
 from typing import Any, Final, TypeAlias
 
-from trialboot.core.regex import regex
+from trialboot.core.duration import parse_duration
 
 Option: TypeAlias = Callable[[Any], object]
 """Adds itself to a parser, or to a group of one."""
@@ -49,31 +48,20 @@ def port(text: str) -> int:
     raise ArgumentTypeError(f"{text} is not a port from 0 to 65535")
 
 
-_PART: Final = regex(r"(\d{1,4})([dhms])", re.ASCII)
-_UNITS: Final = {"d": "days", "h": "hours", "m": "minutes", "s": "seconds"}
-
-
-def _parse_duration(text: str) -> timedelta | None:
-    parts = _PART.findall(text)
-    if not parts or "".join(number + unit for number, unit in parts) != text:
-        return None
-    return sum((timedelta(**{_UNITS[unit]: int(number)}) for number, unit in parts), timedelta())
-
-
 def seconds(text: str) -> float:
     """Parse a duration, such as 1h30m."""
-    length = _parse_duration(text)
+    length = parse_duration(text)
     if length is None:
         raise ArgumentTypeError(f"{text} is not a duration such as 2d, 1h30m or 90s")
-    return length.total_seconds()
+    return length
 
 
 def end(text: str) -> timedelta | datetime | None:
     """Parse the end of a hold: a duration or a local time. Return None for an empty text."""
     if not text:
         return None
-    if length := _parse_duration(text):
-        return length
+    if length := parse_duration(text):
+        return timedelta(seconds=length)
     try:
         return datetime.fromisoformat(text.replace("Z", "+00:00"))
     except ValueError:

@@ -2,6 +2,7 @@
 
 from contextlib import suppress
 
+from trialboot.cli.looking import with_any_fleet
 from trialboot.cli.terminal import print_json, print_lines
 from trialboot.config import read_config
 from trialboot.core.errors import ConfigError
@@ -11,8 +12,8 @@ from trialboot.report.fleetscreen import fleet_lines
 
 
 def fleet(host: Host, *, as_json: bool) -> int:
-    """Print the fleet's last answer. It is in the state file: the cluster is not asked."""
-    state = statefile.read_state(host)
+    """Print the fleet's last answer. For root, the daemon reads the board again if it is old."""
+    state = with_any_fleet(host, lambda: statefile.read_state(host))
     answer = state.get("fleet")  # an older version's state file has none
     if as_json:
         keys = ("phase", "known_good", "candidate")

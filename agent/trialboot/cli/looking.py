@@ -21,6 +21,7 @@ PATIENCE: Final = 5.0
 SNAPSHOT_PATIENCE: Final = 60.0
 """Seconds to wait for a snapshot. It takes a few, and more on a busy host."""
 _PAUSE: Final = 0.1
+_LONG_AGO: Final = Timestamp("1970-01-01T00:00:00Z")
 
 
 def read_seen_state(host: Host) -> dict[str, Any]:
@@ -38,6 +39,11 @@ def read_latest_state(host: Host) -> dict[str, Any]:
 def with_fleet(host: Host, read: Callable[[], dict[str, Any]]) -> dict[str, Any]:
     """Return the state with the fleet's current answer for a waiting candidate."""
     return _read_after_poll(host, "LookAtBoard", read, _fleet_asked_at)
+
+
+def with_any_fleet(host: Host, read: Callable[[], dict[str, Any]]) -> dict[str, Any]:
+    """Return the state with the fleet's current answer, even if nothing waits."""
+    return _read_after_poll(host, "LookAtBoard", read, _board_read_at)
 
 
 def _read_after_poll(
@@ -67,8 +73,15 @@ def _read_after_poll(
 
 def _fleet_asked_at(state: Mapping[str, Any]) -> Timestamp | None:
     """Return when the fleet was asked about the waiting candidate; None if there is none."""
-    fleet = state.get("fleet") if state["phase"] == Phase.ARMED else None
-    return fleet["at"] if fleet else None
+    fleet = state.get("fleet")
+    waits = fleet and (state["phase"] == Phase.ARMED or fleet.get("return_waits"))
+    return fleet["at"] if fleet and waits else None
+
+
+def _board_read_at(state: Mapping[str, Any]) -> Timestamp | None:
+    """Return when the board was read; None on a node that has none."""
+    fleet = state.get("fleet")
+    return (fleet["at"] or _LONG_AGO) if fleet else None
 
 
 def _node_seen_at(state: Mapping[str, Any]) -> Timestamp | None:

@@ -4,20 +4,29 @@ This does not use the state file, because a dead daemon's file could answer yes 
 """
 
 import json
+import os
 from typing import Any, Final
 
 from trialboot.cli.daemon import call_daemon
 from trialboot.cli.looking import with_fleet
 from trialboot.cli.terminal import log, print_answer
-from trialboot.core.errors import HostError
+from trialboot.core.errors import HostError, StoreError
+from trialboot.core.timestamp import seconds_since
 from trialboot.host.door import Host
+from trialboot.nextboot.fleetmemory import REBOOT_INTENT
 from trialboot.report import screens
 from trialboot.report.following import only_tries_nothing
+from trialboot.writers import store
 
 PAUSE: Final = 10.0
 """Seconds between two queries while waiting. The daemon answers them, not the cluster."""
 NO, IDLE = 1, 3
-"""Exit codes: a reboot is not safe; it is safe, but boots the known-good without the change."""
+"""Exit codes: a reboot is not safe; it is safe, but it is not this node's turn."""
+RESERVE_PATIENCE: Final = 30.0
+"""Seconds to wait for the reservation of this node's turn."""
+RENEW_AFTER: Final = 60.0
+"""The age of a reservation, in seconds, from which a yes renews it."""
+_NOT_RESERVED: Final = "this node's turn could not be reserved on the rollout board"
 
 
 def may_reboot(host: Host, *, as_json: bool, wait: float) -> int:
@@ -29,12 +38,43 @@ def may_reboot(host: Host, *, as_json: bool, wait: float) -> int:
     print_answer(screens.reboot_lines(state), state["may_reboot"], for_tools=as_json)
     if state["may_reboot"]["answer"]:
         return 0
-    return IDLE if only_tries_nothing(state) else NO
+    return_waits = (state.get("fleet") or {}).get("return_waits")
+    is_idle = only_tries_nothing(state) or state["may_reboot"]["reasons"] == [return_waits]
+    return IDLE if is_idle else NO
 
 
 def _ask(host: Host) -> dict[str, Any]:
     """Return the daemon's state, with the fleet's current answer if a candidate waits."""
-    return with_fleet(host, lambda: _read_status(host))
+    state = with_fleet(host, lambda: _read_status(host))
+    return _reserve(host, state) if _lacks_reservation(host, state) else state
+
+
+def _lacks_reservation(host: Host, state: dict[str, Any]) -> bool:
+    """Return whether the answer is yes, but the shutdown may get no permission by itself."""
+    fleet = state.get("fleet") or {}
+    if not (state["may_reboot"]["answer"] and fleet.get("must_reserve")):
+        return False
+    since = fleet["reserved_at"]
+    return not since or seconds_since(since, host.moment()) >= RENEW_AFTER
+
+
+def _reserve(host: Host, state: dict[str, Any]) -> dict[str, Any]:
+    """Have the node's turn reserved, and return the state after that: a no if it fails."""
+    try:
+        store.save(host, REBOOT_INTENT, host.moment())
+    except StoreError:
+        if os.geteuid() != 0:
+            return state  # such a caller cannot reboot either
+    end = host.monotonic() + RESERVE_PATIENCE
+    while _lacks_reservation(host, state):
+        if host.monotonic() >= end:
+            no = {**state["may_reboot"], "answer": False, "reasons": [_NOT_RESERVED]}
+            return {**state, "may_reboot": no}
+        if host.exists(REBOOT_INTENT):  # a poll that was running already has not seen it
+            call_daemon(host, "LookAtBoard")
+        host.sleep(1.0)
+        state = _read_status(host)
+    return state
 
 
 def _read_status(host: Host) -> dict[str, Any]:

@@ -13,6 +13,7 @@ from trialboot.cluster.api import Api, Body, check_answer, table_of, tables_of
 from trialboot.core.errors import ClusterError
 from trialboot.core.plaintext import one_line
 from trialboot.core.sha256 import sha256
+from trialboot.core.timestamp import parse_time
 from trialboot.core.verify.clusterview import Backend, ClusterView, NodePod, PodContainer, Service
 
 _STATIC: Final = "kubernetes.io/config.mirror"
@@ -21,6 +22,14 @@ _API_SERVICE: Final = "/api/v1/namespaces/default/{}/kubernetes"
 _DNS_SERVICE: Final = "/api/v1/namespaces/kube-system/{}/{}"
 _DNS_SERVICES: Final = "/api/v1/namespaces/kube-system/services?labelSelector=k8s-app%3Dkube-dns"
 """kubeadm, k3s, RKE2, k0s, MicroK8s and the clouds all give their DNS Service this label."""
+_CONTROL_PLANE: Final = frozenset(
+    {
+        *(f"node-role.kubernetes.io/{role}" for role in ("control-plane", "master", "etcd")),
+        "node.kubernetes.io/microk8s-controlplane",
+    }
+)
+_STORAGE: Final = frozenset({"persistentVolumeClaim", "ephemeral", "csi", "nfs", "iscsi", "fc"})
+"""The sources of volumes that need a driver or a server."""
 _DNS_PORT: Final = 53
 _MULTIPLES: Final = {
     "": 1,
@@ -36,18 +45,32 @@ _TEXT_CAP: Final = 300
 
 def read_view(api: Api, name: str, boot: str, before: ClusterView | None) -> ClusterView:
     """Poll the API server. `before` is this boot's last result. Raises `ClusterError`."""
+    view = read_node_and_pods(api, name, boot)
+    if not view.is_of_this_boot:
+        return view
+    return replace(
+        view,
+        api_service=(before and before.api_service) or _read_api_service(api),
+        dns_service=_read_dns_service(api, before.dns_service if before else None),
+    )
+
+
+def read_node_and_pods(api: Api, name: str, boot: str) -> ClusterView:
+    """Return the view without the Services. Raises `ClusterError`."""
     view = parse_node(api.get(f"/api/v1/nodes/{name}"), boot)
     if not view.is_of_this_boot:
         return view
     listed = api.get(f"/api/v1/pods?fieldSelector=spec.nodeName%3D{name}&resourceVersion=0")
     if not isinstance(listed.get("items"), list):
         raise ClusterError("what answered under the API server's address sent no list of pods")
-    return replace(
-        view,
-        pods=parse_pods(listed, name),
-        api_service=(before and before.api_service) or _read_api_service(api),
-        dns_service=_read_dns_service(api, before.dns_service if before else None),
-    )
+    return replace(view, pods=parse_pods(listed, name))
+
+
+def has_control_plane_role(api: Api, name: str) -> bool | None:
+    """Return whether a Node has the role of the control plane; None if there is no such Node."""
+    node = _get_if_there(api, f"/api/v1/nodes/{name}")
+    labels = table_of(table_of(node.get("metadata")).get("labels"))
+    return not _CONTROL_PLANE.isdisjoint(labels) if node else None
 
 
 def _get_if_there(api: Api, path: str) -> Body:
@@ -89,7 +112,10 @@ def parse_node(node: Body, boot: str) -> ClusterView:
     if table_of(status.get("nodeInfo")).get("bootID") != boot:
         return ClusterView(is_of_this_boot=False, unready=unready)
     resources = tuple(sorted(_extended(table_of(status.get("allocatable")))))
-    return ClusterView(is_of_this_boot=True, unready=unready, resources=resources)
+    is_cordoned = table_of(node.get("spec")).get("unschedulable") is True
+    return ClusterView(
+        is_of_this_boot=True, unready=unready, is_cordoned=is_cordoned, resources=resources
+    )
 
 
 def _extended(allocatable: Body) -> Iterator[tuple[str, int]]:
@@ -144,7 +170,17 @@ def _pod(pod: Body, node: str) -> NodePod:
                 for one in tables_of(status.get("containerStatuses"))
             ),
         ),
+        application=_application(metadata),
+        has_volumes=any(_STORAGE.intersection(one) for one in tables_of(spec.get("volumes"))),
+        bound_at=parse_time(str(status.get("startTime"))),
     )
+
+
+def _application(metadata: Body) -> str:
+    """Return the name of a pod's owner. The ReplicaSets of one Deployment count as one."""
+    owner = next(iter(tables_of(metadata.get("ownerReferences"))), metadata)
+    template = table_of(metadata.get("labels")).get("pod-template-hash")
+    return _text(f"{metadata.get('namespace')}/{owner.get('name')}".removesuffix(f"-{template}"))
 
 
 def _workload(metadata: Body, node: str) -> str:

@@ -21,3 +21,11 @@ def seconds_since(at: Timestamp, now: Timestamp) -> float:
         return 0.0
     then, today = (datetime.fromisoformat(time.replace("Z", "+00:00")) for time in (at, now))
     return (today - then).total_seconds()
+
+
+def parse_time(text: str) -> Timestamp:
+    """Return a time of RFC 3339, in any time zone, in the format of records; empty if invalid."""
+    try:
+        return timestamp_of(datetime.fromisoformat(text.strip().replace("Z", "+00:00")))
+    except (ValueError, OverflowError):
+        return NEVER

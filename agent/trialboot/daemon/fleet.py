@@ -4,16 +4,20 @@ The boot loader is never touched from here: each reboot asks for permission itse
 """
 
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Final
 
 from trialboot.config import Config
+from trialboot.core.bootset import Fingerprint
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.facts import BootId
 from trialboot.core.fleet.armed import armed, why_no_permission
 from trialboot.core.fleet.board import Asked
 from trialboot.core.fleet.looktimes import RARELY, SOON, Remembered, until_look, until_slot_is_back
+from trialboot.core.fleet.recall import why_no_way_back
+from trialboot.core.timestamp import seconds_since
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Decision
+from trialboot.core.trial.values import Decision, needs_no_permission
 from trialboot.daemon.jobs import Tools
 from trialboot.nextboot.fleetmemory import read_answer, read_remembered
 from trialboot.writers import rebootflag, store
@@ -33,8 +37,13 @@ class FleetLooks:
         tools: Tools,
         boot: BootId,
         present: Callable[[], tuple[Decision, Outlook | None, Config]],
+        recall: Callable[[Fingerprint, str], object],
     ) -> None:
-        """`present` returns the current values that determine when the worker is started."""
+        """`present` returns the current values that determine when the worker is started.
+
+        `recall` tells the trial that its known-good is recalled, and why.
+        """
+        self._recall = recall
         self._host, self._loop, self._publisher, self._jobs = tools
         self._boot = boot
         self._present = present
@@ -57,10 +66,11 @@ class FleetLooks:
     def start(self) -> None:
         """Start the worker, if it has anything to do by now.
 
-        It always has while a candidate waits: the operator may be asking about its permission.
+        The operator may be asking, so it always has while a candidate waits, and otherwise if the
+        last answer is older than `FIRST_PAUSE`.
         """
         waits = self.is_member and armed(self._present()[0].trial) is not None
-        if not waits and self._until_next() != 0:
+        if not waits and not self._is_answer_old() and self._until_next() != 0:
             self._set_timer()
             return
         self._not_before = self._host.monotonic() + (
@@ -74,6 +84,7 @@ class FleetLooks:
         if result == "done":
             self._pause = FIRST_PAUSE
             self._publisher.clear_trouble("fleet")
+            self._use_answer()
         elif is_member:  # a node without a fleet misses nothing
             self._publisher.add_worker_trouble("fleet", result, None)
         self._not_before = self._host.monotonic() + self._pause
@@ -83,6 +94,12 @@ class FleetLooks:
         self._set_flag()
         self._set_timer()
         self._publisher.write()
+
+    def _is_answer_old(self) -> bool:
+        if not self.is_member or self._present()[0].trial.boot != self._boot:
+            return False
+        asked = self.asked
+        return asked is None or seconds_since(asked.at, self._host.moment()) >= FIRST_PAUSE
 
     @property
     def _config(self) -> Config:
@@ -127,7 +144,21 @@ class FleetLooks:
     @property
     def asked(self) -> Asked | None:
         """The fleet's last answer in this boot; None without a board."""
-        return read_answer(self._host) if self.is_member else None
+        asked = read_answer(self._host) if self.is_member else None
+        trial = self._present()[0].trial
+        is_exempt = needs_no_permission(trial) or trial.wants_reboot
+        return replace(asked, must_reserve=False) if asked and is_exempt else asked
+
+    def _use_answer(self) -> None:
+        """Report mistakes on the board, and pass a recall on to the trial."""
+        asked, trial = self.asked, self._present()[0].trial
+        self._publisher.set_trouble("rollout board", "; ".join(asked.mistakes) if asked else "")
+        recall = asked.recall if asked else None
+        why = why_no_way_back(trial, recall) if recall else ""
+        stuck = f"{recall.part} is recalled, but this node cannot go back: {why}" if recall else ""
+        self._publisher.set_trouble("recall", stuck if why else "")
+        if recall and not why:
+            self._recall(recall.fingerprint, f"the rollout board says «recall: {recall.part}»")
 
     @property
     def why_no_permission(self) -> str:
@@ -145,8 +176,9 @@ class FleetLooks:
         """Raise the reboot-required flag while it is this node's turn and nobody else does."""
         last, trial = self._remembered().last, self._present()[0].trial
         calls = last is not None and last.calls and last.boot == self._boot
+        returns = trial.wants_reboot and trial.boot == self._boot and not self.why_no_permission
         try:
-            if calls and armed(trial) and self.is_member:
+            if returns or (calls and armed(trial) and self.is_member):
                 rebootflag.raise_flag(self._host)
             else:
                 rebootflag.lower_flag(self._host)

@@ -63,7 +63,10 @@ class Daemon:
         self._snapshots = snapshots = Snapshots(tools)
         self._runner = runner = TrialRunner(tools, snapshots, settings, lambda: self._stopping)
         self._fleet = FleetLooks(
-            tools, runner.boot, lambda: (runner.decision, runner.outlook, settings.config)
+            tools,
+            runner.boot,
+            lambda: (runner.decision, runner.outlook, settings.config),
+            runner.recall,
         )
         self._rehearsals = Rehearsals(
             tools, lambda: runner.verdict_can_wait and not snapshots.is_changing

@@ -10,6 +10,7 @@ from trialboot.core.fleet.board import Asked
 from trialboot.core.fleet.look import Looked
 from trialboot.core.fleet.looktimes import Remembered, share_of
 from trialboot.core.fleet.own_entry import refusal_of
+from trialboot.core.fleet.reservation import Reservation, current
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Trial
 from trialboot.host.door import Host
@@ -17,6 +18,10 @@ from trialboot.writers import store
 
 LOOKED: Final = f"{store.STATE}/looked.json"
 """The result of the last poll of the board: a `Looked`."""
+RESERVATION: Final = f"{store.STATE}/reservation.json"
+"""This node's turn, taken before a shutdown: a `Reservation`."""
+REBOOT_INTENT: Final = f"{store.RUN}/reboot-intent.json"
+"""When `may-reboot` last asked the worker to reserve this node's turn: a `Timestamp`."""
 
 
 def read_remembered(host: Host, trial: Trial, outlook: Outlook | None) -> Remembered:
@@ -30,7 +35,21 @@ def read_remembered(host: Host, trial: Trial, outlook: Outlook | None) -> Rememb
         asked=read_answer(host),
         last=last if isinstance(last, Looked) else None,
         share=share_of(_identity(host)),
+        reservation=read_reservation(host, trial),
     )
+
+
+def read_reservation(host: Host, trial: Trial) -> Reservation | None:
+    """Return the reservation for the armed candidate; None if there is none."""
+    stored = store.load(host, RESERVATION, Reservation)
+    return current(stored if isinstance(stored, Reservation) else None, trial)
+
+
+def read_is_control_plane(host: Host) -> bool | None:
+    """Return whether a poll in this boot found this node in the control plane; None: not read."""
+    last = store.load(host, LOOKED, Looked)
+    is_current = isinstance(last, Looked) and last.boot == host.boot_id()
+    return last.is_control_plane if isinstance(last, Looked) and is_current else None
 
 
 def read_answer(host: Host) -> Asked | None:

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 
+from trialboot.core.fleet.reservation import IN_VAIN
 from trialboot.core.protection import FIRST_REBOOT
 from trialboot.core.words import Answer, Control, Outcome, Phase, Said, read_as
 from trialboot.report.blame import is_blamed, last_control
@@ -76,7 +77,21 @@ def _armed(state: Mapping[str, Any]) -> str:
         return f"no reboot yet: {why}"
     if has_worse_network(state):
         return "repair this node's network before the reboot, or the change may be blamed for it"
+    fleet = state.get("fleet") or {}
+    if fleet.get("must_reserve") and not fleet["reserved_at"]:
+        return "«trialboot may-reboot && systemctl reboot»: that reserves this node's turn first"
     return "reboot when it suits you; a failed trial goes back by itself"
+
+
+def _for_stalled_rollout(fleet: Mapping[str, Any]) -> str:
+    """Return advice if waiting alone does not help; otherwise empty."""
+    for entry in fleet["entries"]:
+        if entry.get("silent"):  # not in older states
+            return f"look at {entry['node']}: it has been silent since its soak began"
+        if entry.get("soaking") and entry["why"]:
+            return f"«trialboot fleet» says what the soak of {entry['node']} waits for"
+    is_in_vain = fleet["why"] == IN_VAIN
+    return "remove the cause, then «trialboot go-alone REASON» and reboot" if is_in_vain else ""
 
 
 def _for_fleet(state: Mapping[str, Any]) -> str:
@@ -85,6 +100,8 @@ def _for_fleet(state: Mapping[str, Any]) -> str:
     failures = [e for e in entries if e["says"] in {Said.WORSE, Said.REFUSED}]
     shared = [e["node"] for e in entries if e.get("shared")]  # not in older states
     match fleet.get("answer"):
+        case Answer.WAIT if advice := _for_stalled_rollout(fleet):
+            return advice
         case Answer.FAILED if failures and all(e.get("shared") for e in failures):
             return f"repair {failures[0]['node']}, then run «trialboot retry» there"
         case Answer.WAIT if len(shared) > 1:

@@ -38,16 +38,21 @@ def fleet_lines(state: Mapping[str, Any], age: str) -> list[str]:
     if not _is_about_candidate(state, fleet):
         return [next_boot(state) if waits else "The fleet has not been asked in this boot."]
     parts = ", ".join(map(shown_part, fleet["changes"]))
+    mistakes = [f"Mistake on the board: {text}" for text in fleet.get("mistakes", ())]
     if state["phase"] != Phase.ARMED:
         last = [f"Tried here last: {parts}", *_entry_lines(fleet)] if parts else []
-        return ["No change waits here.", *last, f"Asked {age} ago."]
+        waits_to_return = fleet.get("return_waits")
+        turn = [f"This node's reboot waits: {waits_to_return}."] if waits_to_return else []
+        return ["No change waits here.", *last, *turn, *mistakes, f"Asked {age} ago."]
     lines = [parts, *_entry_lines(fleet)] if parts else []
     whose = ":" if fleet["answer"] == Answer.GO else ", by the operator's decision, although"
     reboot = next_boot(state) if waits else f"A reboot tries it{whose} {fleet['why']}."
     for entry in fleet["entries"][:MAX_LINES]:  # its reason is already on its own line
         reboot = reboot.replace(f": {entry['why']}", "") if entry["why"] else reboot
     alone = ["«trialboot go-alone REASON» tries it here anyway."] if waits else []
-    return [*lines, reboot, *alone, f"Asked {age} ago; each reboot asks again."]
+    if not waits and fleet.get("must_reserve") and not fleet["reserved_at"]:
+        alone = ["Run «trialboot may-reboot» before the reboot: it reserves this node's turn."]
+    return [*lines, reboot, *alone, *mistakes, f"Asked {age} ago; each reboot asks again."]
 
 
 def _is_about_candidate(state: Mapping[str, Any], fleet: Mapping[str, Any]) -> bool:
@@ -72,8 +77,7 @@ def _entry_lines(fleet: Mapping[str, Any]) -> Iterator[str]:
         yield "  no other node has reported on it"
     width = max((len(entry["node"]) for entry in listed), default=0)
     for entry in listed:
-        word = "in vain" if entry.get("shared") else _WORDS[entry["says"]]  # not in older states
-        node = entry["node"]
+        word, node = _word_of(entry), entry["node"]
         text = (
             f"  {word:<7}  {node:<{width}}  {to_the_minute(entry['at'])}  {_remark(entry, fleet)}"
         )
@@ -83,6 +87,12 @@ def _entry_lines(fleet: Mapping[str, Any]) -> Iterator[str]:
         rest[entry["says"]] -= 1
     if more := [f"{count} {_WORDS[said]}" for said, count in rest.items() if count]:
         yield f"  … and more: {', '.join(more)}"
+
+
+def _word_of(entry: Mapping[str, Any]) -> str:
+    """Return what an entry says, in one word. Older states lack these keys."""
+    special = {"shared": "in vain", "silent": "silent", "soaking": "soaking"}
+    return next((word for key, word in special.items() if entry.get(key)), _WORDS[entry["says"]])
 
 
 def _remark(entry: Mapping[str, Any], fleet: Mapping[str, Any]) -> str:

@@ -3,7 +3,6 @@
 The JSON has a format number. Format 1 has all keys that `trialboot(1)` lists.
 """
 
-from collections import Counter
 from collections.abc import Mapping
 from dataclasses import field, replace
 from typing import Any, Final
@@ -12,7 +11,7 @@ from trialboot import __version__
 from trialboot.core.bootset import BootSet
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.fleet.board import Asked, Permission
+from trialboot.core.fleet.board import Asked
 from trialboot.core.nextboot.change import Change
 from trialboot.core.packages.brought import brought_by, others_changed
 from trialboot.core.packages.transaction import Transaction, changed_count, describe
@@ -25,17 +24,14 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.reboot import boots_another, why_held_back
 from trialboot.core.trial.values import Choice, Condemned, Trial, is_cut_off, is_known_good
 from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_idle
-from trialboot.core.words import Answer, Control, Outcome, Phase, Said
+from trialboot.core.words import Control, Outcome, Phase
 from trialboot.report.crashes import crashes_of, probation_of
+from trialboot.report.fleetstate import fleet_of
 from trialboot.report.statefile import FORMAT, without_names
 from trialboot.writers.store import Delivered
 
 MAX_TRANSACTIONS: Final = 10
 MAX_PACKAGES: Final = 50
-MAX_ENTRIES: Final = 20
-"""How many board entries the state file lists, the worst first. A fleet may have thousands."""
-_WORST_FIRST: Final = (Said.WORSE, Said.REFUSED, Said.TRYING, Said.NEXT, Said.SOUND)
-_NOT_ASKED: Final = Asked(at=NEVER, permission=Permission(answer=Answer.OFF, why=""))
 
 _PHASES: Final[Mapping[Phase, str]] = {
     Phase.STEADY: "no trial runs",
@@ -322,46 +318,3 @@ def _protection(protection: Protection | Unknown) -> dict[str, Any]:
         "reasons": list(protection.reasons),
         "notes": list(protection.notes),
     }
-
-
-def fleet_of(asked: Asked | None, *, is_member: bool = False) -> dict[str, Any] | None:
-    """Return the fleet's last answer and its subject; None on a node without a board.
-
-    A member that got no answer in this boot has neither an answer nor its time.
-    """
-    if asked is None and not is_member:
-        return None
-    is_answered, asked = asked is not None, asked or _NOT_ASKED
-    entries = sorted(asked.entries, key=lambda entry: (_WORST_FIRST.index(entry.said), entry.node))
-    counts = Counter(entry.said for entry in entries)
-    candidate = asked.candidate
-    return {
-        "at": asked.at if is_answered else None,
-        "answer": str(asked.permission.answer) if is_answered else None,
-        "why": asked.permission.why,
-        "fingerprint": asked.fingerprint,
-        "changes": list(candidate.parts) if candidate else [],
-        "like": candidate.like if candidate else "",
-        "counts": {str(said): counts[said] for said in _WORST_FIRST},
-        "trying_since": _trying_since(asked),
-        "entries": [
-            {
-                "node": entry.node,
-                "says": str(entry.said),
-                "at": entry.at,
-                "why": entry.why,
-                "shared": entry.shared,
-                "changes": list(entry.candidate.parts),
-                "like": entry.candidate.like,
-            }
-            for entry in entries[:MAX_ENTRIES]
-        ],
-    }
-
-
-def _trying_since(asked: Asked) -> str | None:
-    """Return when the oldest running trial of our waiting candidate began; None without one."""
-    if asked.fingerprint is None:  # then this node itself may be the one that tries it
-        return None
-    times = [entry.at for entry in asked.entries if entry.is_under_way and entry.at]
-    return min(times, default=None)

@@ -1,9 +1,9 @@
 """trialboot-ask.service, at shutdown: asks whether this reboot may try the armed candidate.
 
 It runs after the daemon has stopped, while the network still works. trialboot-take.service reads
-the answer and sets the one-shot. Without an answer the known-good boots, and the candidate waits
-for another reboot. If this reboot tries the candidate, the node is cordoned now, because after the
-reboot pods would be scheduled before trialboot could cordon it.
+the answer and sets the one-shot. Without an answer or a reservation the known-good boots, and the
+candidate waits for another reboot. If this reboot tries the candidate, the node is cordoned now,
+because after the reboot pods would be scheduled before trialboot could cordon it.
 """
 
 import sys
@@ -15,20 +15,33 @@ from trialboot.cluster.api import Api
 from trialboot.cluster.board import read_board, settle_entry
 from trialboot.cluster.node import node_name
 from trialboot.config import Config, is_armed, read_config
-from trialboot.core.errors import ClusterError, HostError, StoreError, TrialbootError
+from trialboot.core.errors import (
+    ClusterAwayError,
+    ClusterError,
+    HostError,
+    StoreError,
+    TrialbootError,
+)
 from trialboot.core.facts import Unknown
 from trialboot.core.fleet.armed import armed_candidate, armed_since
 from trialboot.core.fleet.board import Asked, Board, Claim, Entry, Permission, Waiting
 from trialboot.core.fleet.decision import overruled, said_of
 from trialboot.core.fleet.look import find
 from trialboot.core.fleet.own_entry import ThisNode, trying
+from trialboot.core.fleet.reservation import held_since, released, why_in_vain, without_answer
 from trialboot.core.trial.aroundreboot import before_trial
 from trialboot.core.trial.node import DesiredState, following
 from trialboot.core.trial.values import Choice, Decision, Trial, needs_no_permission
 from trialboot.core.words import Answer
 from trialboot.host.door import Host
 from trialboot.host.output import complain
-from trialboot.nextboot.fleetmemory import read_candidate_of
+from trialboot.nextboot.fleetmemory import (
+    RESERVATION,
+    read_answer,
+    read_candidate_of,
+    read_is_control_plane,
+    read_reservation,
+)
 from trialboot.nextboot.waiting import asks_others, is_waiting
 from trialboot.readers import startup
 from trialboot.workers import service
@@ -38,6 +51,13 @@ from trialboot.writers import store
 _SOCKET_SECONDS: Final = 5.0
 """The timeout of each wait for the API server; the unit's own limit is 45 seconds."""
 _OFF: Final = Permission(answer=Answer.OFF, why="this cluster has no board")
+_RESERVED: Final = Permission(
+    answer=Answer.GO, why="this node reserved its turn before it went down", claims=True
+)
+
+
+class _UnreachedError(ClusterAwayError):
+    """The API server has not answered the first request of this shutdown."""
 
 
 def work(host: Host) -> None:
@@ -98,11 +118,21 @@ def _ask(host: Host, trial: Trial, armed: Choice) -> Asked:
     if config.fleet.lock:
         return replace(asked, permission=_answer(trial, _ask_lock(host, config)))
     claim = Claim(fingerprint=armed.boot_set.fingerprint, candidate=candidate, at=asked.at)
+    reservation = read_reservation(host, trial)
     try:
-        return _ask_board(host, config, asked, claim, trial)
+        asked = _ask_board(host, config, asked, claim, trial)
     except (ClusterError, HostError) as error:
+        if held_since(reservation, asked.at):
+            return replace(asked, permission=_RESERVED)
         away = Permission(answer=Answer.AWAY, why=str(error))
+        last = read_answer(host)
+        if isinstance(error, _UnreachedError) and last and last.permission.is_given:
+            missed = without_answer(reservation, trial, armed, asked.at)
+            service.save_if_possible(lambda: store.save(host, RESERVATION, missed))
         return replace(asked, permission=_answer(trial, away))
+    if reservation and not asked.permission.is_given:
+        service.save_if_possible(lambda: store.save(host, RESERVATION, released(reservation)))
+    return asked
 
 
 def _answer(trial: Trial, permission: Permission) -> Permission:
@@ -119,7 +149,7 @@ def _ask_lock(host: Host, config: Config) -> Permission:
 
 def _ask_board(host: Host, config: Config, asked: Asked, claim: Claim, trial: Trial) -> Asked:
     """Decide by the board; if the answer is yes, first record this node's trial on it."""
-    answers = [_OFF]
+    answers, reservation = [_OFF], read_reservation(host, trial)
     with Api(host, config.node.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
         this = ThisNode(
             node=node_name(api, config.node.name or None),
@@ -128,6 +158,9 @@ def _ask_board(host: Host, config: Config, asked: Asked, claim: Claim, trial: Tr
             wanted=claim.candidate,
             since=armed_since(trial),
             late=config.fleet.late_seconds,
+            is_control_plane=read_is_control_plane(host),
+            reserved=held_since(reservation, asked.at),
+            in_vain=why_in_vain(reservation),
         )
 
         def decide(board: Board) -> Entry | None:
@@ -137,7 +170,10 @@ def _ask_board(host: Host, config: Config, asked: Asked, claim: Claim, trial: Tr
                 return board.entry_of(this.node)
             return trying(board, this, replace(claim, at=now))
 
-        board = read_board(api)
+        try:
+            board = read_board(api)
+        except ClusterAwayError as error:
+            raise _UnreachedError(str(error)) from error
         settled = settle_entry(api, board, this.node, decide) if board else None
     if settled is None:
         return replace(asked, permission=_OFF)

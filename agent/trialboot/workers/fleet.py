@@ -12,6 +12,7 @@ from trialboot.cluster import fleetlock
 from trialboot.cluster.api import Api
 from trialboot.cluster.board import has_policies, read_board, settle_entry
 from trialboot.cluster.node import node_name
+from trialboot.cluster.view import has_control_plane_role, read_node_and_pods
 from trialboot.config import Config, read_config
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
@@ -21,7 +22,16 @@ from trialboot.core.fleet.board import Asked, Board, Candidate, Entry, Membershi
 from trialboot.core.fleet.decision import said_of
 from trialboot.core.fleet.look import Looked, find, known_in, remember
 from trialboot.core.fleet.looktimes import why_keep_slot
-from trialboot.core.fleet.own_entry import ThisNode, refusal_of
+from trialboot.core.fleet.own_entry import ThisNode, is_soaking, own_entry, refusal_of
+from trialboot.core.fleet.recall import recall_of
+from trialboot.core.fleet.reservation import (
+    Reservation,
+    held_since,
+    is_flag_useless,
+    released,
+    renewed,
+    why_in_vain,
+)
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_since
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Trial
@@ -29,11 +39,21 @@ from trialboot.core.words import Answer
 from trialboot.host.door import Host
 from trialboot.host.output import complain
 from trialboot.host.record_repair import repair
-from trialboot.nextboot.fleetmemory import LOOKED, read_candidate_of
+from trialboot.nextboot.fleetmemory import (
+    LOOKED,
+    REBOOT_INTENT,
+    RESERVATION,
+    read_candidate_of,
+    read_is_control_plane,
+    read_reservation,
+)
+from trialboot.verify.soak import judge_soak
 from trialboot.workers import service
 from trialboot.writers import rebootflag, store
 
 _NO_BOARD: Final = Permission(answer=Answer.OFF, why="this cluster has no board")
+_INTENT_LASTS: Final = 60.0
+"""Seconds for which `may-reboot` may still be waiting for its reservation."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -71,8 +91,8 @@ def _poll_board(host: Host, config: Config) -> None:
             board = read_board(api)
             seen = board is not None
             if board is not None:
-                member = _member(host, config, api, trial, before)
-                found = _settle(api, board, member, result, before)
+                member = _with_soak(host, api, board, _member(host, config, api, trial, before))
+                found = _settle(host, api, board, member, result)
                 seen, result = found is not None, found or result
     except ClusterError as error:
         if seen:
@@ -90,51 +110,110 @@ def _poll_board(host: Host, config: Config) -> None:
 def _member(host: Host, config: Config, api: Api, trial: Trial, before: Membership) -> ThisNode:
     since, candidate = armed_since(trial), armed(trial)
     outlook = store.load(host, store.OUTLOOK, Outlook)
+    node, reservation = node_name(api, config.node.name or None), read_reservation(host, trial)
+    is_control_plane = read_is_control_plane(host)
+    if is_control_plane is None and candidate:
+        is_control_plane = has_control_plane_role(api, node)
     # Package hooks requested the reboot that did not try the candidate, and will not ask again.
-    is_overdue = bool(since) and seconds_since(since, api.moment()) > host.uptime()
+    can_call = not is_flag_useless(reservation, control_plane=bool(is_control_plane))
     return ThisNode(
-        node=node_name(api, config.node.name or None),
+        node=node,
         trial=trial,
         claim=before.claim,
         wanted=read_candidate_of(host, candidate) if candidate else Unknown("nothing is armed"),
         since=since,
         refused=refusal_of(trial, outlook if isinstance(outlook, Outlook) else None),
         late=config.fleet.late_seconds,
-        must_call=is_overdue and not rebootflag.is_others(host),
+        must_call=can_call and _is_overdue(host, api, since) and not rebootflag.is_others(host),
+        is_control_plane=is_control_plane,
+        reserved=held_since(reservation, host.moment()),
+        in_vain=why_in_vain(reservation),
     )
 
 
+def _is_overdue(host: Host, api: Api, since: Timestamp) -> bool:
+    """Return whether the candidate was armed before this boot, so that a reboot has missed it."""
+    return bool(since) and seconds_since(since, api.moment()) > host.uptime()
+
+
+def _with_soak(host: Host, api: Api, board: Board, member: ThisNode) -> ThisNode:
+    """Add what the API server shows of this node's work, if others wait for its soak."""
+    now, claim = api.moment(), member.claim
+    after = board.with_entry(member.node, own_entry(board, member, now=now))
+    if claim is None or not is_soaking(after, member.node, claim, now):
+        return member
+    view = read_node_and_pods(api, member.node, host.boot_id())
+    observed = judge_soak(host, view, claim.fingerprint, soak=board.rules.soak, now=now)
+    return replace(member, observed=observed)
+
+
 def _settle(
-    api: Api, board: Board, member: ThisNode, empty: _Result, before: Membership
+    host: Host, api: Api, board: Board, member: ThisNode, empty: _Result
 ) -> _Result | None:
-    """Update this node's entry, and return the answer that goes with it.
+    """Update this node's entry and its reservation, and return the answer that goes with them.
 
     None if the board was deleted meanwhile.
     """
-    now, findings = api.moment(), []
+    now, trial, findings = api.moment(), member.trial, []
+    candidate, reservation = armed(trial), read_reservation(host, trial)
+    must_reserve = candidate is not None and bool(
+        member.is_control_plane or reservation or _is_overdue(host, api, member.since)
+    )
+    renews = must_reserve and _take_intent(host)
 
     def decide(board: Board) -> Entry | None:
-        findings.append(find(board, member, now=now))
-        return findings[-1].entry
+        reserved = host.moment() if renews else member.reserved
+        is_given = find(board, member, now=now).permission.is_given
+        this = replace(member, reserved=reserved if is_given else NEVER)
+        findings.append((this, find(board, this, now=now)))
+        return findings[-1][1].entry
 
     settled = settle_entry(api, board, member.node, decide)
     if settled is None:
         return None
-    finding, subject = findings[-1], _subject(member)
+    (this, finding), subject = findings[-1], _subject(member)
+    _store_reservation(host, this, reservation)
     parts = subject.parts if subject else ()
     asked = replace(
         empty.asked,
         permission=finding.permission,
         candidate=subject,
         entries=said_of(settled, parts) if parts else (),
+        soak=settled.rules.soak,
+        mistakes=settled.unread,
+        recall=recall_of(settled.rules, trial, member.claim),
+        return_turn=finding.return_turn,
+        must_reserve=must_reserve,
+        reserved_at=this.reserved,
     )
     # This query is not urgent, and a waiting node sends enough requests already.
-    should_ask = before.has_policies is not True and armed(member.trial) is None
+    policies = store.load_membership(host).has_policies
+    should_ask = policies is not True and candidate is None
     return _Result(
         asked=asked,
-        looked=remember(settled, member, finding, boot=empty.looked.boot, now=now),
-        has_policies=_ask_policies(api) if should_ask else before.has_policies,
+        looked=remember(settled, this, finding, boot=empty.looked.boot, now=now),
+        has_policies=_ask_policies(api) if should_ask else policies,
     )
+
+
+def _take_intent(host: Host) -> bool:
+    """Return whether `may-reboot` has just asked for a reservation, and delete its request."""
+    asked_at = store.load(host, REBOOT_INTENT, str)
+    if not isinstance(asked_at, str):
+        return False
+    store.remove(host, REBOOT_INTENT)
+    return seconds_since(Timestamp(asked_at), host.moment()) < _INTENT_LASTS
+
+
+def _store_reservation(host: Host, this: ThisNode, before: Reservation | None) -> None:
+    """Store the reservation that the board now shows, or that there is none."""
+    candidate, after = armed(this.trial), released(before)
+    if candidate and this.reserved:
+        after = renewed(before, this.trial, candidate, this.reserved)
+    if after is None and host.exists(RESERVATION):
+        store.remove(host, RESERVATION)
+    elif after != before:
+        store.save(host, RESERVATION, after)
 
 
 def _ask_policies(api: Api) -> bool | None:

@@ -24,7 +24,7 @@ def test_the_answer_comes_with_its_age(shell: Shell) -> None:
     *_, reboot, _, age = shell.out.splitlines()
     assert reboot.endswith(f"and 6.1-new waits: {FIRST}.")
     assert age == "Asked 4 minutes ago; each reboot asks again."
-    assert shell.calls == []
+    assert [call[-1] for call in shell.calls] == ["LookAtBoard"]
 
 
 def test_tools_read_what_a_reboot_does_and_what_nodes_say(shell: Shell) -> None:

@@ -9,10 +9,12 @@ import pytest
 
 from tests.unit.cli.shell import Shell
 from tests.unit.report.test_state import NEW, state, trial
-from trialboot.cli.may_reboot import PAUSE
+from trialboot.cli.may_reboot import PAUSE, RESERVE_PATIENCE
 from trialboot.core.errors import HostError
 from trialboot.core.fleet.board import Asked, Permission
 from trialboot.core.words import Answer, Phase
+from trialboot.nextboot.fleetmemory import REBOOT_INTENT
+from trialboot.writers import store
 
 FIRST = "worker-1 tries it first"
 AWAY = "org.trialboot1 Status: The name org.trialboot1 was not provided by any .service files"
@@ -109,3 +111,41 @@ def test_a_yes_of_ten_minutes_ago_is_asked_for_again() -> None:
     assert (board.run("may-reboot"), board.looks) == (3, 1)
     just_now = Board("2026-01-01T11:59:30Z")
     assert (just_now.run("may-reboot"), just_now.looks) == (3, 0)
+
+
+class ControlPlane(Shell):
+    """The daemon of a node that may go, but must reserve its turn first."""
+
+    def __init__(self, root: Path, *, reaches_board: bool) -> None:
+        super().__init__(root)
+        self.reaches_board = reaches_board
+        go = Permission(answer=Answer.GO, why="this node tries it first")
+        self.answer = Asked(at=self.host.moment(), permission=go, must_reserve=True)
+
+    def _call(self, *words: Any, **_options: Any) -> str:
+        if "LookAtBoard" in words and self.reaches_board and self.host.exists(REBOOT_INTENT):
+            store.remove(self.host, REBOOT_INTENT)
+            self.answer = replace(self.answer, reserved_at=self.host.moment())
+        armed = trial(Phase.ARMED, candidate=NEW)
+        return json.dumps(state(armed, asked=self.answer, is_member=True))
+
+
+def test_yes_reserves_the_turn_of_a_node_that_needs_it(tmp_path: Path) -> None:
+    daemon = ControlPlane(tmp_path, reaches_board=True)
+    assert daemon.run("may-reboot") == 0
+    assert daemon.answer.reserved_at
+
+
+def test_answer_is_no_if_the_turn_cannot_be_reserved(tmp_path: Path) -> None:
+    daemon = ControlPlane(tmp_path, reaches_board=False)
+    assert daemon.run("may-reboot") == 1
+    assert daemon.clock.seconds == RESERVE_PATIENCE
+    assert "could not be reserved" in daemon.out
+
+
+def test_node_that_waits_for_its_turn_to_go_back_exits_with_3(shell: Shell) -> None:
+    wait = Permission(answer=Answer.WAIT, why="worker-1 is to be rebooted first")
+    asked = Asked(at=shell.host.moment(), permission=wait, return_turn=wait)
+    waiting = state(trial(Phase.STEADY), asked=asked, is_member=True, against_reboot=(wait.why,))
+    shell.daemon = waiting
+    assert shell.run("may-reboot") == 3

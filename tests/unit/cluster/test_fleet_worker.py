@@ -87,6 +87,12 @@ def said(server: ApiServer) -> Said | None:
     return entry.said if entry else None
 
 
+def has_called(host: Host, server: ApiServer) -> bool:
+    """Return whether the node requests its reboot. An offer to go first is no request."""
+    entry = parse_board(server.board, "").entry_of("node-a")
+    return looked(host).calls or (entry is not None and not entry.volunteers)
+
+
 # --- is there a board? --------------------------------------------------------------------------
 
 
@@ -264,7 +270,7 @@ def test_a_candidate_that_an_earlier_boot_has_armed_calls_for_a_reboot(
 def test_nobody_calls_for_a_reboot_twice(host: Host, server: ApiServer) -> None:
     write(host.root, rebootflag.FLAG, "*** System restart required ***\n")
     fleet.work(host)
-    assert (said(server), looked(host).calls) == (None, False)
+    assert not has_called(host, server)
 
 
 def test_a_clock_that_is_years_ahead_calls_for_no_reboot(host: Host, server: ApiServer) -> None:
@@ -272,13 +278,13 @@ def test_a_clock_that_is_years_ahead_calls_for_no_reboot(host: Host, server: Api
     server.date = "Thu, 01 Jan 2026 12:00:00 GMT"
     ahead = replace(host, now=lambda: NOON + timedelta(days=4000))
     fleet.work(ahead)
-    assert (said(server), looked(host).calls) == (None, False)
+    assert not has_called(host, server)
 
 
 def test_what_this_boot_has_armed_calls_for_no_reboot(host: Host, server: ApiServer) -> None:
     remembers(host, replace(WAITING, story=(replace(ARMED, at=host.moment()),)))
     fleet.work(host)
-    assert (said(server), looked(host).calls) == (None, False)
+    assert not has_called(host, server)
 
 
 # --- a whole trial ------------------------------------------------------------------------------
@@ -294,7 +300,7 @@ def goes_down(host: Host) -> Host:
     return folder_host(host.path("/"), run=run)
 
 
-def test_a_node_that_proves_a_candidate_sends_five_requests(host: Host, server: ApiServer) -> None:
+def test_first_node_writes_its_offer_its_trial_and_its_soak(host: Host, server: ApiServer) -> None:
     configure(host, "")
     store.save(host, store.MEMBERSHIP, Membership(seen=True, has_policies=True))
     remembers(host, replace(WAITING, story=(replace(ARMED, at=host.moment()),)))
@@ -304,7 +310,7 @@ def test_a_node_that_proves_a_candidate_sends_five_requests(host: Host, server: 
     remembers(host, BLESSED)
     fleet.work(host)
     assert said(server) is Said.SOUND
-    assert sent(server) == ["GET", "GET", "PATCH", "GET", "PATCH"]
+    assert sent(server) == ["GET", "PATCH"] * 3
 
 
 # --- FleetLock ----------------------------------------------------------------------------------

@@ -3,9 +3,11 @@
 from dataclasses import replace
 from itertools import pairwise
 from pathlib import Path
+from typing import Any
 
 import pytest
 
+from tests.unit.core.fleet.nodes import RECALLED
 from tests.unit.core.fleet.samples import NEW, at
 from tests.unit.core.fleet.test_look import GO, NO
 from tests.unit.core.fleet.test_own_entry import BLESSED, CLAIM
@@ -14,7 +16,7 @@ from tests.unit.core.trial.test_reboot import OUTLOOK
 from tests.unit.daemon.desk import Desk
 from trialboot.config import Config, Fleet, Node
 from trialboot.core.errors import ClusterAwayError, RefusedError
-from trialboot.core.fleet.board import Asked, Membership, Permission
+from trialboot.core.fleet.board import Asked, Membership, Permission, Recall
 from trialboot.core.fleet.look import Looked
 from trialboot.core.fleet.looktimes import RARELY, SOON
 from trialboot.core.trial.values import Decision
@@ -36,6 +38,9 @@ class FleetDesk(Desk):
         self.permission = NO.permission
         self.calls, self.seen = False, True
         self.config = Config()
+        self.more: dict[str, Any] = {}
+        """Further fields of the worker's answer."""
+        self.recalls: list[tuple[str, ...]] = []
         self.decision = Decision(trial=trials.STEADY)
         self.outlook = replace(OUTLOOK, parts=NEW.parts, like=NEW.like)
         super().__init__(root)
@@ -44,7 +49,10 @@ class FleetDesk(Desk):
 
     def begins(self) -> None:
         self.fleet = FleetLooks(
-            super().begins(), trials.HERE, lambda: (self.decision, self.outlook, self.config)
+            super().begins(),
+            trials.HERE,
+            lambda: (self.decision, self.outlook, self.config),
+            lambda *recall: self.recalls.append(recall),
         )
 
     def remembers(self, membership: Membership) -> None:
@@ -58,7 +66,9 @@ class FleetDesk(Desk):
         now, trial = self.host.moment(), self.decision.trial
         waits = trial.candidate.boot_set.fingerprint if trial.candidate else None
         store.save(
-            self.host, store.ASKED, Asked(at=now, permission=self.permission, fingerprint=waits)
+            self.host,
+            store.ASKED,
+            Asked(at=now, permission=self.permission, fingerprint=waits, **self.more),
         )
         store.save(self.host, LOOKED, Looked(boot=trials.HERE, calls=self.calls))
         before = store.load_membership(self.host)
@@ -110,6 +120,8 @@ def test_what_is_armed_is_asked_for_at_once_and_then_every_ten_minutes(desk: Fle
 def test_who_asks_whether_it_may_be_tried_gets_an_answer_of_now(desk: FleetDesk) -> None:
     desk.later(DAY)
     desk.loop.set_timer("fleet", 0)  # as LookAtBoard does
+    assert desk.later(20) == [10]
+    desk.loop.set_timer("fleet", 0)
     assert desk.later(20) == []
     desk.arms()
     desk.later(100)
@@ -189,7 +201,7 @@ def test_a_look_whose_end_is_missed_is_repeated(desk: FleetDesk) -> None:
 
 def test_a_record_that_was_damaged_does_not_end_the_daemon(desk: FleetDesk) -> None:
     desk.remembers(Membership(seen=True, looked_at="yesterday"))
-    assert desk.later(HOUR) == []
+    assert desk.later(HOUR / 2) == []
     (trouble,) = desk.publisher.trouble
     assert trouble.startswith("fleet: when to read the rollout board: Invalid isoformat")
 
@@ -251,3 +263,50 @@ def test_a_flag_that_cannot_be_written_is_a_trouble(desk: FleetDesk) -> None:
     desk.later(SOON)
     (trouble,) = desk.publisher.trouble
     assert trouble.startswith("reboot-required: /run/reboot-required cannot be written")
+
+
+# --- mistakes and recalls -----------------------------------------------------------------------
+
+
+def test_mistake_on_the_board_is_a_trouble_until_it_is_corrected(desk: FleetDesk) -> None:
+    desk.arms()
+    desk.more = {"mistakes": ("colour: no such setting",)}
+    desk.later(20)
+    assert list(desk.publisher.trouble) == ["rollout board: colour: no such setting"]
+    desk.more = {}
+    desk.later(SOON)
+    assert not desk.publisher.trouble
+
+
+def test_recall_is_passed_to_the_trial_or_reported_as_impossible(desk: FleetDesk) -> None:
+    desk.more = {"recall": Recall(fingerprint=CLAIM.fingerprint, part="kernel 2")}
+    desk.decision = Decision(trial=replace(BLESSED, previous=None))
+    desk.later(20)
+    (trouble,) = desk.publisher.trouble
+    assert trouble.startswith("recall: kernel 2 is recalled, but this node cannot go back")
+    assert desk.recalls == []
+    desk.decision = Decision(trial=BLESSED)
+    desk.later(2 * DAY)
+    assert desk.recalls[0] == (CLAIM.fingerprint, "the rollout board says «recall: kernel 2»")
+    assert not desk.publisher.trouble
+
+
+@pytest.mark.parametrize(("turn", "is_raised"), [(GO.permission, True), (NO.permission, False)])
+def test_recalled_node_raises_the_flag_only_in_its_turn(
+    desk: FleetDesk, turn: Permission, *, is_raised: bool
+) -> None:
+    desk.remembers(Membership(seen=True))
+    desk.decision, desk.more = Decision(trial=RECALLED), {"return_turn": turn}
+    desk.later(20)
+    assert desk.host.exists(rebootflag.FLAG) is is_raised
+
+
+def test_node_that_goes_alone_needs_no_reservation(desk: FleetDesk) -> None:
+    desk.arms()
+    desk.more = {"must_reserve": True}
+    desk.later(20)
+    before = desk.fleet.asked
+    desk.decision = Decision(trial=replace(trials.WAITING, alone=CLAIM.fingerprint))
+    assert before is not None
+    assert before.must_reserve
+    assert desk.fleet.asked == replace(before, must_reserve=False)

@@ -122,3 +122,20 @@ def test_a_fleet_that_was_not_reached_is_not_silent() -> None:
     away = replace(ASKED, permission=Permission(answer=Answer.AWAY, why="no route to host"))
     said = lines(asked=away, is_member=True, no_permission="no route to host")
     assert said[:2] == ["kernel 2, firmware ice", f"{WAITS}no route to host."]
+
+
+def test_silent_node_and_mistakes_on_the_board_are_named() -> None:
+    entries = tuple(
+        replace(says(node, Said.SOUND, minute), soaking=True)
+        for node, minute in (("a", 0), ("b", 6))
+    )
+    asked = replace(ASKED, entries=entries, soak=120.0, mistakes=("colour: no such setting",))
+    found = lines(asked=asked, is_member=True, no_permission=FIRST)
+    assert [line.split()[:2] for line in found[1:3]] == [["silent", "a"], ["soaking", "b"]]
+    assert found[-2] == "Mistake on the board: colour: no such setting"
+
+
+def test_node_that_must_reserve_its_turn_says_how() -> None:
+    go = Permission(answer=Answer.GO, why="this node tries it first")
+    found = lines(asked=replace(ASKED, permission=go, must_reserve=True), is_member=True)
+    assert found[-2].startswith("Run «trialboot may-reboot» before the reboot")

@@ -5,7 +5,7 @@ from dataclasses import replace
 from tests.unit.core.fleet.samples import NEW, at, says
 from trialboot.core.fleet.board import Asked, Permission
 from trialboot.core.words import Answer, Said
-from trialboot.report.state import MAX_ENTRIES, fleet_of
+from trialboot.report.fleetstate import MAX_ENTRIES, fleet_of
 
 FAILED = replace(says("worker-9", Said.WORSE, 3), why="no network")
 ASKED = Asked(
@@ -31,6 +31,10 @@ def test_the_answer_comes_with_what_the_others_say() -> None:
         "like": "ice",
         "counts": {"worse": 1, "refused": 0, "trying": 1, "next": 0, "sound": 1},
         "trying_since": "2026-01-01T00:00:00Z",
+        "mistakes": [],
+        "return_waits": "",
+        "must_reserve": False,
+        "reserved_at": None,
     }
 
 
@@ -58,3 +62,13 @@ def test_a_member_that_was_not_told_anything_has_no_answer() -> None:
     state = fleet_of(None, is_member=True)
     assert state is not None
     assert (state["at"], state["answer"], state["entries"]) == (None, None, [])
+
+
+def test_silence_counts_from_the_end_of_an_unconfirmed_soak() -> None:
+    soaking = (replace(says("worker-1", Said.SOUND), soaking=True),)
+    states = (
+        fleet_of(replace(ASKED, at=at(minute), soak=soak, entries=soaking))
+        for minute, soak in ((29, 1800.0), (40, 1800.0), (40, 1e12))
+    )
+    found = [(each["trying_since"], each["entries"][0]["silent"]) for each in states if each]
+    assert found == [(None, False), (at(30), True), (None, False)]

@@ -53,14 +53,23 @@ def armed(trial: Trial) -> Choice | None:
 def why_no_permission(trial: Trial, asked: Asked | None, *, seen: bool) -> str:
     """Return why a reboot would not try the armed candidate; empty if it would, or none is armed.
 
-    `seen` means that this node has seen a board, so a missing answer counts as a refusal.
+    `seen` means that this node has seen a board, so a missing answer counts as a refusal. For a
+    node that wants a reboot without a trial, this is why it is not its turn.
     """
+    if seen and trial.wants_reboot:
+        return _why_no_return(asked)
     candidate = armed(trial)
     if candidate is None or not seen or needs_no_permission(trial):
         return ""
     if asked is None or not is_answered(candidate, asked):
         return "the fleet has not been asked yet whether it may be tried"
     return "" if asked.permission.is_given else asked.permission.why
+
+
+def _why_no_return(asked: Asked | None) -> str:
+    if asked is None or asked.return_turn is None:
+        return "the fleet has not been asked yet whose turn it is to reboot"
+    return "" if asked.return_turn.is_given else asked.return_turn.why
 
 
 def is_answered(candidate: Choice, asked: Asked | None) -> bool:

@@ -37,7 +37,9 @@ ANY: Final = Candidate(parts=(), like="")
 class Entry:
     """One node's report on a candidate, with its earlier reports."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"shared"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
+        {"shared", "soaking", "boot", "volunteers", "control_plane"}
+    )
 
     node: str
     said: Said
@@ -58,6 +60,18 @@ class Entry:
     With `worse` the fault is on that node. With `trying` it may lie elsewhere, and still lasts.
     Releases up to 0.3.0 ignore this, and so hold back in both cases.
     """
+    soaking: bool = False
+    """For `sound`: the node has not confirmed it at the end of its soak yet.
+
+    On the board this is written as `trying`, so that releases up to 0.3.0 wait too. `at` is the
+    start of the soak, and `why` is what keeps the node from confirming.
+    """
+    boot: str = ""
+    """For `sound`: a digest of the boot in which the soak runs; empty while it has not begun."""
+    volunteers: bool = False
+    """For `next`: a worker is ready to go first, but no reboot was requested."""
+    control_plane: bool = False
+    """For `next`: the request is that of a control plane node."""
     earlier: tuple[Entry, ...] = ()
     """The node's reports on other candidates that are still valid."""
 
@@ -79,9 +93,13 @@ class Rules:
     gate: Gate | Unknown = Gate.ASKS
     """While the gate is unknown, no node gets permission."""
     soak: float = 1800.0
-    """Seconds for which a fresh success still counts as trying."""
+    """Seconds for which a node must run a change in service before it confirms its success."""
     failures: int = 1
     """The number of failures that stop a change proven by `ENOUGH` nodes. One stops any other."""
+    first: tuple[str, ...] = ()
+    """Patterns for the names of the nodes that may try a change which no node has proven."""
+    recall: tuple[str, ...] = ()
+    """The withdrawn parts, or their first words, such as `kernel 6.12.9-amd64`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -166,10 +184,21 @@ class Waiting:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class Recall:
+    """The board's recall of a part of this node's known-good."""
+
+    fingerprint: Fingerprint
+    part: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Asked:
     """The last answer, for people and metrics."""
 
     STORED_KEYS: ClassVar[dict[str, str]] = {"permission": "leave"}
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset(
+        {"soak", "mistakes", "recall", "return_turn", "must_reserve", "reserved_at"}
+    )
 
     at: Timestamp
     permission: Permission
@@ -178,3 +207,14 @@ class Asked:
     candidate: Candidate | None = None
     entries: tuple[Entry, ...] = ()
     """The fleet's reports on this candidate."""
+    soak: float = 0.0
+    """As in `Rules`."""
+    mistakes: tuple[str, ...] = ()
+    """As `Board.unread`."""
+    recall: Recall | None = None
+    return_turn: Permission | None = None
+    """Whether it is this node's turn for the reboot in `Trial.wants_reboot`; None without one."""
+    must_reserve: bool = False
+    """`may-reboot` may only say yes once this node has reserved its turn."""
+    reserved_at: Timestamp = NEVER
+    """When the reservation was last renewed; empty without one."""

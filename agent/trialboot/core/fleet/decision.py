@@ -3,9 +3,11 @@
 The rule applies to each part that a candidate changes: as many nodes may try it at once as have
 proven it, and one node if none has. Once `ENOUGH` nodes of the same cohort have proven the
 candidate, all may. A failure stops the other nodes. A fault from elsewhere passes the turn on.
+A success counts once its node has confirmed it at the end of the soak.
 """
 
 from collections.abc import Iterable, Sequence
+from fnmatch import fnmatchcase
 from typing import Final
 
 from trialboot.core.facts import Unknown
@@ -15,11 +17,16 @@ from trialboot.core.words import Answer, Said
 
 NEXT_LASTS: Final = 48 * 3600.0
 """Seconds after which the fleet stops waiting for a node that has requested its reboot."""
+CONFIRMATION_GRACE: Final = 180.0
+"""Seconds after the end of a soak at which a node that has not confirmed it counts as silent."""
 MAX_ELSEWHERE: Final = 2
 """The number of nodes with a lasting fault from elsewhere at which the others wait for its end.
 
 Each further trial would cost two reboots, and the cause may be a package that every node has.
 """
+
+
+_FIRST: Final = "this node tries it first"
 
 
 def ask(  # noqa: PLR0911  a table: the first row that fits is the answer
@@ -31,6 +38,8 @@ def ask(  # noqa: PLR0911  a table: the first row that fits is the answer
     late: float = 0.0,
     since: Timestamp = NEVER,
     calls: bool = False,
+    control_plane: bool = False,
+    reserved: bool = False,
 ) -> Permission:
     """Answer whether a node may try its candidate, with the reason.
 
@@ -38,8 +47,10 @@ def ask(  # noqa: PLR0911  a table: the first row that fits is the answer
       that time has passed after `since`, it stops waiting for one.
     - `since`: when the candidate was armed on this node.
     - `calls`: the node asks whether to request a reboot, and yields to nodes that did so earlier.
+    - `control_plane`: the node lets a worker of its cohort go first.
+    - `reserved`: the node has its turn already. Only a failure or the operator can end that.
     """
-    if permission := _answer_of_gate(board.rules.gate):
+    if permission := _answer_of_operator(board.rules, candidate):
         return permission
     own = (e for e in board.said_by(node) if e.candidate.parts == candidate.parts)
     if failed := next((each for each in own if each.said is Said.WORSE), None):
@@ -55,17 +66,20 @@ def ask(  # noqa: PLR0911  a table: the first row that fits is the answer
         return _failed(f"{_failure(failures[0], failures[0].node)}{more}")
     if alike >= ENOUGH:
         return Permission(answer=Answer.GO, why=f"proven by {alike} nodes like this one")
+    if reserved:
+        return Permission(answer=Answer.GO, why="this node has reserved its turn", claims=True)
     if late and not old and seconds_since(since, now) < late:
         return _wait("this node follows others (fleet.late_seconds), and no success is old enough")
     settled = [e for e in others if is_settled(e, board.rules, now)]
-    busy = [e for e in others if _is_busy(e, board, now, calls=calls)]
+    rivals = (e for e in others if control_plane or not e.control_plane)
+    busy = [e for e in rivals if _is_busy(e, board, now, calls=calls)]
     first = _first_of(busy, settled, candidate, proven)
-    if against := _turn_of(first) if first else _why_outage(others):
+    against = _turn_of(first, board.rules, now) if first else _why_outage(others)
+    worker = waiting_worker(others, candidate, now) if control_plane and not proven else None
+    if against := against or _why_not_first(board.rules, node, settled, worker):
         return _wait(against)
-    why = "this node tries it first"
-    if successes:
-        why = f"proven by {count_nodes(successes)}: this node is next"
-    return Permission(answer=Answer.GO, why=why, claims=True)
+    why = f"proven by {count_nodes(successes)}: this node is next"
+    return Permission(answer=Answer.GO, why=why if successes else _FIRST, claims=True)
 
 
 def overruled(permission: Permission) -> Permission:
@@ -77,6 +91,12 @@ def overruled(permission: Permission) -> Permission:
         return permission
     why = f"by the operator's decision, although {permission.why}"
     return Permission(answer=Answer.GO, why=why, claims=True)
+
+
+def recalled_part(rules: Rules, parts: Iterable[str]) -> str:
+    """Return the operator's words for the first recalled one of these parts; or empty."""
+    pairs = ((recall, part) for part in parts for recall in rules.recall)
+    return next((recall for recall, part in pairs if f"{part} ".startswith(f"{recall} ")), "")
 
 
 def is_proven_enough(board: Board, node: str, candidate: Candidate, now: Timestamp) -> bool:
@@ -104,8 +124,10 @@ def count_nodes(entries: Iterable[Entry]) -> int:
     return len({entry.node for entry in entries})
 
 
-def _answer_of_gate(gate: Gate | Unknown) -> Permission | None:
-    match gate:
+def _answer_of_operator(rules: Rules, candidate: Candidate) -> Permission | None:
+    if part := recalled_part(rules, candidate.parts):
+        return _failed(f"the operator has recalled {part}")
+    match gate := rules.gate:
         case Unknown():
             return _wait(f"the gate of the fleet is not known: {gate.why}")
         case Gate.CLOSED:
@@ -151,8 +173,23 @@ def _holds_back(entry: Entry, candidate: Candidate, proven: Sequence[Entry]) -> 
 
 
 def is_settled(entry: Entry, rules: Rules, now: Timestamp) -> bool:
-    """Return whether an entry is a success that has outlasted the soak."""
-    return entry.said is Said.SOUND and seconds_since(entry.at, now) >= rules.soak
+    """Return whether an entry is a confirmed success that has outlasted the soak.
+
+    Releases up to 0.3.0 confirm nothing: their successes count by age alone.
+    """
+    is_confirmed = entry.said is Said.SOUND and not entry.soaking
+    return is_confirmed and seconds_since(entry.at, now) >= rules.soak
+
+
+def is_silent(entry: Entry, soak: float, now: Timestamp) -> bool:
+    """Return whether a node's soak is over, and it has neither confirmed it nor said why not."""
+    is_due = seconds_since(entry.at, now) >= soak + CONFIRMATION_GRACE
+    return entry.soaking and not entry.why and is_due
+
+
+def is_fresh_request(entry: Entry, now: Timestamp) -> bool:
+    """Return whether an entry is a `next` that has not expired."""
+    return entry.said is Said.NEXT and seconds_since(entry.at, now) < NEXT_LASTS
 
 
 def _is_busy(entry: Entry, board: Board, now: Timestamp, *, calls: bool) -> bool:
@@ -162,7 +199,7 @@ def _is_busy(entry: Entry, board: Board, now: Timestamp, *, calls: bool) -> bool
         case Said.SOUND:
             return not is_settled(entry, board.rules, now)
         case Said.NEXT:
-            return calls and seconds_since(entry.at, now) < NEXT_LASTS
+            return calls and not entry.volunteers and is_fresh_request(entry, now)
         case Said.WORSE | Said.REFUSED:
             return False
 
@@ -181,6 +218,25 @@ def _first_of(
         if count_nodes(trying) >= max(1, proven_by):
             return trying[0]
     return None
+
+
+# --- who goes first -----------------------------------------------------------------------------
+
+
+def waiting_worker(entries: Iterable[Entry], candidate: Candidate, now: Timestamp) -> Entry | None:
+    """Return the entry of a worker of this cohort that waits with all parts of a candidate."""
+    workers = (e for e in entries if is_fresh_request(e, now) and not e.control_plane)
+    alike = (e for e in workers if e.candidate.like == candidate.like)
+    return next((e for e in alike if {*candidate.parts} <= {*e.candidate.parts}), None)
+
+
+def _why_not_first(rules: Rules, node: str, settled: Sequence[Entry], worker: Entry | None) -> str:
+    """Return why other nodes go before this one; `worker` is one that this node yields to."""
+    if any(fnmatchcase(node, pattern) for pattern in rules.first):
+        return ""
+    if rules.first and not settled:
+        return f"the board's «first» names {', '.join(rules.first)}, and no node has proven it yet"
+    return f"{worker.node} waits with it too, and goes before the control plane" if worker else ""
 
 
 # --- sentences ----------------------------------------------------------------------------------
@@ -204,12 +260,20 @@ def _why_outage(others: Sequence[Entry]) -> str:
     return f"{names} have a fault on their known-good too, and are not sound again yet"
 
 
-def _turn_of(first: Entry) -> str:
+def _soak_of(entry: Entry, rules: Rules, now: Timestamp) -> str:
+    if is_silent(entry, rules.soak, now):
+        return f"{entry.node} is silent: it has not confirmed its soak, and may hang"
+    if entry.why:
+        return f"{entry.node} cannot confirm its soak: {entry.why}"
+    return f"{entry.node} has just proven it, and its soak time has not passed"
+
+
+def _turn_of(first: Entry, rules: Rules, now: Timestamp) -> str:
     if not first.candidate.parts:
         return f"{first.node} may be trying it: its entry does not say what it tries"
     match first.said:
         case Said.SOUND:
-            return f"{first.node} has just proven it, and its soak time has not passed"
+            return _soak_of(first, rules, now)
         case Said.NEXT:
             return f"{first.node} is to be rebooted first"
         case _ if first.why:

@@ -1,7 +1,8 @@
 """Decides when a node next polls the fleet's board.
 
 While no candidate waits and there is nothing to report, it polls once a day, because a board may
-have been created or deleted in the meantime.
+have been created or deleted in the meantime. For a week after a trial it polls each hour, because
+the change may be recalled.
 """
 
 from collections.abc import Iterator
@@ -13,6 +14,7 @@ from trialboot.core.fleet.armed import armed, is_answered
 from trialboot.core.fleet.board import Asked, Candidate, Claim, Entry, Membership, Rules
 from trialboot.core.fleet.look import Looked, has_news
 from trialboot.core.fleet.own_entry import LEAVE_LASTS, ThisNode
+from trialboot.core.fleet.reservation import Reservation, held_since
 from trialboot.core.sha256 import sha256
 from trialboot.core.timestamp import Timestamp, seconds_since
 from trialboot.core.trial.values import Trial, is_known_good
@@ -21,6 +23,9 @@ from trialboot.core.words import Answer, Control, Outcome, Phase
 SOON, RARELY = 600.0, 3600.0
 """Seconds between two polls while a candidate waits; `RARELY` once it has failed somewhere."""
 DAY: Final = 86400.0
+RECALL_WATCH: Final = 7 * DAY
+"""Seconds after its permission for which a node that has accepted a change polls each hour."""
+_SHORTEST: Final = 15.0
 _SOAK: Final = Rules().soak
 
 
@@ -38,6 +43,7 @@ class Remembered:
     last: Looked | None
     share: float
     """See `share_of`."""
+    reservation: Reservation | None = None
 
 
 def share_of(identity: str) -> float:
@@ -54,17 +60,52 @@ def until_look(known: Remembered, *, now: Timestamp) -> float:
         return 0.0
     wanted = known.wanted or Unknown("it was not read")
     this = ThisNode(
-        node="", trial=trial, claim=membership.claim, wanted=wanted, refused=known.refused
+        node="",
+        trial=trial,
+        claim=membership.claim,
+        wanted=wanted,
+        refused=known.refused,
+        reserved=held_since(known.reservation, now),
     )
-    if membership.seen and has_news(known.last, this, now=now):
+    if membership.seen and (has_news(known.last, this, now=now) or _lacks_answer(known)):
         return 0.0
-    if candidate is None or not membership.seen:
+    pause = min(_pauses(known, now), default=None) if membership.seen else None
+    if pause is None:
         return _until_own_time(membership.looked_at, now, known.share)
-    has_failed = known.asked is not None and known.asked.permission.answer is Answer.FAILED
-    pause = RARELY if has_failed else SOON
     age = seconds_since(membership.looked_at, now)
     # A last poll far in the future was stamped by a clock that was ahead.
     return 0.0 if age < -pause else min(pause, max(0.0, pause - age))
+
+
+def _lacks_answer(known: Remembered) -> bool:
+    """Return whether a node that wants a reboot, or has rolled back, has not asked about that."""
+    if known.trial.wants_reboot:
+        return known.asked is None or known.asked.return_turn is None
+    return known.asked is None and known.trial.phase is Phase.RECOVERED
+
+
+def _pauses(known: Remembered, now: Timestamp) -> Iterator[float]:
+    """Yield the longest pause after the last poll for each reason to poll."""
+    trial, claim, last = known.trial, known.membership.claim, known.last
+    if armed(trial):
+        has_failed = known.asked is not None and known.asked.permission.answer is Answer.FAILED
+        yield RARELY if has_failed else SOON
+    if trial.wants_reboot:
+        yield SOON
+    good = trial.known_good.fingerprint if trial.known_good else None
+    if claim and claim.fingerprint == good and seconds_since(claim.at, now) < RECALL_WATCH:
+        yield RARELY
+    for report in last.entry.all if last and last.entry else ():
+        if last and report.soaking:
+            yield _soak_pause(report, last, trial, known.membership.looked_at)
+
+
+def _soak_pause(report: Entry, last: Looked, trial: Trial, looked_at: Timestamp) -> float:
+    """Return the pause in a soak: up to its end, or growing while it cannot begin or end."""
+    if last.boot != trial.boot:
+        return 0.0
+    age = seconds_since(report.at, looked_at)
+    return min(SOON, max(_SHORTEST, abs(last.soak - age) if report.boot else age))
 
 
 def _until_own_time(looked_at: Timestamp, now: Timestamp, share: float) -> float:

@@ -7,14 +7,13 @@ Parsing never fails. An unreadable value is interpreted conservatively and liste
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
-from datetime import datetime
 from itertools import islice
 from typing import Any, Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.fleet.board import ANY, Board, Candidate, Entry, Gate, Rules
-from trialboot.core.regex import regex
-from trialboot.core.timestamp import NEVER, Timestamp, timestamp_of
+from trialboot.core.fleet.board import ANY, Board, Candidate, Entry
+from trialboot.core.fleet.settings import parse_rules
+from trialboot.core.timestamp import NEVER, parse_time
 from trialboot.core.words import Said
 
 MAX_BYTES: Final = 4096
@@ -25,13 +24,6 @@ MAX_PARTS_BYTES: Final = 2700
 _NODE: Final = "node."
 _NOTE: Final = "note."
 """The key prefix of an entry written by a person or another program. It stays in the name."""
-_DEFAULT: Final = Rules()
-_SETTINGS: Final = frozenset({"gate", "soak", "failures"})
-_SOAK: Final = regex(r"([0-9]{1,6}) ?(s|m|h|d)|0")
-_SECONDS: Final = {"s": 1, "m": 60, "h": 3600, "d": 86400}
-_CAREFUL_SOAK: Final = 86400.0
-"""Seconds used for an unreadable soak: longer than any useful one, but the rollout continues."""
-_FAILURES: Final = regex(r"[1-9][0-9]{0,5}")
 
 _LONGEST: Final = 16384
 """The maximum length of an entry that is parsed, in characters. People may exceed `MAX_BYTES`."""
@@ -48,18 +40,11 @@ def entry_key(node: str) -> str:
 
 def parse_board(data: Mapping[str, str], version: str) -> Board:
     """Parse the data of the ConfigMap whose `resourceVersion` is given."""
-    gate = _parse_gate(data.get("gate", Gate.ASKS))
-    soak = _parse_soak(data["soak"]) if "soak" in data else _DEFAULT.soak
-    failures = _parse_failures(data["failures"]) if "failures" in data else _DEFAULT.failures
     said = {key: _parse_entry(key, data[key]) for key in sorted(data) if _name_of(key)}
-    strange = {key: Unknown("no such setting") for key in data.keys() - said.keys() - _SETTINGS}
-    found = {"gate": gate, "soak": soak, "failures": failures, **said, **strange}
+    rules, mistakes = parse_rules({key: data[key] for key in sorted(data) if key not in said})
+    found = {**mistakes, **said}
     return Board(
-        rules=Rules(
-            gate=gate,
-            soak=_CAREFUL_SOAK if isinstance(soak, Unknown) else soak,
-            failures=1 if isinstance(failures, Unknown) else failures,
-        ),
+        rules=rules,
         entries=tuple(
             _unread_entry(key) if isinstance(entry, Unknown) else entry
             for key, entry in said.items()
@@ -79,32 +64,9 @@ def _name_of(key: str) -> str:
 
 def _describe_unread(found: Mapping[str, object]) -> Iterator[str]:
     unread = ((key, value.why) for key, value in found.items() if isinstance(value, Unknown))
-    yield from (f"{printable(key)}: {why}" for key, why in islice(unread, _MAX_UNREAD))
+    yield from (printable(f"{key}: {why}") for key, why in islice(unread, _MAX_UNREAD))
     if more := sum(1 for _ in unread):
         yield f"{more} more"
-
-
-# --- settings -----------------------------------------------------------------------------------
-
-
-def _parse_gate(text: str) -> Gate | Unknown:
-    try:
-        return Gate(text.strip())
-    except ValueError:
-        return Unknown(f"«{_word(text)}» is none of {', '.join(Gate)}, so nobody goes")
-
-
-def _parse_soak(text: str) -> float | Unknown:
-    found = _SOAK.fullmatch(text.strip())
-    if found is None:
-        return Unknown(f"«{_word(text)}» is not a duration such as 30m, so one day is used")
-    return float(found[1]) * _SECONDS[found[2]] if found[1] else 0.0
-
-
-def _parse_failures(text: str) -> int | Unknown:
-    if not _FAILURES.fullmatch(text.strip()):
-        return Unknown(f"«{_word(text)}» is not a positive number, so 1 is used")
-    return int(text)
 
 
 # --- entries ------------------------------------------------------------------------------------
@@ -136,7 +98,7 @@ def _entry_of(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
     except ValueError:
         return Unknown(f"`is` is none of {', '.join(Said)}")
     at, like, why = (_text_of(found, key) for key in ("at", "like", "why"))
-    time, parts = _parse_time(at), _parse_parts(found, "parts")
+    time, parts = parse_time(at), _parse_parts(found, "parts")
     unless = _parse_parts(found, "unless")
     if isinstance(parts, Unknown):
         return parts
@@ -145,15 +107,20 @@ def _entry_of(key: str, found: Mapping[str, Any]) -> Entry | Unknown:
     if said in {Said.SOUND, Said.NEXT} and not (time and parts):
         return Unknown(f"«{said}» needs `parts`, and `at` as in 2026-01-31T12:00:00Z")
     candidate = Candidate(parts=parts, like=printable(like))
+    soaking = found.get("soaking") is True and said is Said.TRYING and bool(time and parts)
     return Entry(
         node=_name_of(key),
-        said=said,
+        said=Said.SOUND if soaking else said,
         at=time,
         candidate=candidate,
         why=_cut_why(why),
         boot_set=_word(_text_of(found, "set")),
         unless=unless,
         shared=found.get("shared") is True and said in {Said.TRYING, Said.WORSE},
+        soaking=soaking,
+        boot=_word(_text_of(found, "boot")),
+        volunteers=found.get("volunteers") is True,
+        control_plane=found.get("control_plane") is True,
     )
 
 
@@ -181,14 +148,6 @@ def _parse_parts(found: Mapping[str, Any], key: str) -> tuple[str, ...] | Unknow
     return tuple(sorted({printable(part) for part in value}))
 
 
-def _parse_time(text: str) -> Timestamp:
-    """Return a time in the board's format; empty if invalid. People may use any time zone."""
-    try:
-        return timestamp_of(datetime.fromisoformat(text.strip().replace("Z", "+00:00")))
-    except (ValueError, OverflowError):
-        return NEVER
-
-
 def entry_text(entry: Entry) -> str:
     """Return the text of an entry for the board. Reason and parts are cut to fit `MAX_BYTES`."""
     return _as_json(_row(entry))
@@ -196,7 +155,7 @@ def entry_text(entry: Entry) -> str:
 
 def _row(entry: Entry) -> dict[str, Any]:
     row = {
-        "is": entry.said,
+        "is": Said.TRYING if entry.soaking else entry.said,
         "at": entry.at,
         "like": _word(entry.candidate.like),
         "parts": list(_fitting(map(printable, entry.candidate.parts))),
@@ -204,6 +163,10 @@ def _row(entry: Entry) -> dict[str, Any]:
         "set": entry.boot_set,
         "unless": list(entry.unless),
         "shared": entry.shared,
+        "soaking": entry.soaking,
+        "boot": entry.boot,
+        "volunteers": entry.volunteers,
+        "control_plane": entry.control_plane,
         "earlier": [_row(each) for each in entry.earlier],
     }
     return {key: value for key, value in row.items() if value}

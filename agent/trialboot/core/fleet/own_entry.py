@@ -13,11 +13,19 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.fleet.armed import armed, candidate_of
 from trialboot.core.fleet.board import ENOUGH, Board, Candidate, Claim, Entry, Gate
-from trialboot.core.fleet.decision import NEXT_LASTS, count_nodes, is_proven_enough, is_settled
+from trialboot.core.fleet.decision import (
+    count_nodes,
+    is_fresh_request,
+    is_proven_enough,
+    is_settled,
+)
 from trialboot.core.fleet.messages import MAX_BYTES, entry_text
+from trialboot.core.fleet.recall import is_return, return_report
+from trialboot.core.fleet.soak import Observed, soaked
 from trialboot.core.nextboot.objection import objection_of
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_since
 from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.probation import why_crashed
 from trialboot.core.trial.values import Condemned, Trial, first_reason
 from trialboot.core.words import Control, Outcome, Phase, Said, shown
 
@@ -51,6 +59,14 @@ class ThisNode:
     """As in `decision.ask`."""
     must_call: bool = False
     """The candidate waits, and nothing on this host asks for a reboot any more."""
+    observed: Observed | None = None
+    """What this poll has seen of the node's work; None outside a soak."""
+    is_control_plane: bool | None = None
+    """None while the node's role is not known."""
+    reserved: Timestamp = NEVER
+    """When this node last renewed its reservation; empty without a valid one."""
+    in_vain: str = ""
+    """Why no further reboot is requested for the candidate; or empty."""
 
 
 def own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | None:
@@ -59,17 +75,35 @@ def own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | None:
     Reports that are already on the board stay unchanged. A node that has lost the record of its
     trial withdraws nothing.
     """
-    trial, node, claim = this.trial, this.node, this.claim
+    trial, node = this.trial, this.node
     if trial.report_only:
         return board.entry_of(node)
     wanted = this.wanted if trial.phase is Phase.ARMED else None
     waits = None if isinstance(wanted, Unknown) else wanted
-    said = [beside(each, waits) for each in board.said_by(node)]
-    result = _result(board, said, trial, claim, now)
-    due = (_called(said, trial, now), result and beside(result, waits), this.refused)
+    said = [beside(each, waits) for each in board.said_by(node) if not is_return(each)]
+    result, reserved = _result(board, said, this, now), _reserved(this, waits)
+    if result and reserved and result.boot_set == reserved.boot_set:
+        result = None
+    due = (reserved or _called(said, trial, now), result and beside(result, waits), this.refused)
     named = (replace(entry, node=node) for entry in due if entry)
     new = list(_unless_needless(board, said, named, now))
-    return joined(*new, *standing(said, new, board, trial, now))
+    back = filter(None, (return_report(board, node, trial, now),))
+    return joined(*new, *standing(said, new, board, trial, now), *back)
+
+
+def is_soaking(board: Board, node: str, claim: Claim | None, now: Timestamp) -> bool:
+    """Return whether a node's success with its last candidate is on the board, and not settled."""
+    own = (each for each in board.said_by(node) if claim and each.candidate == claim.candidate)
+    return any(each.said is Said.SOUND and not is_settled(each, board.rules, now) for each in own)
+
+
+def _reserved(this: ThisNode, waits: Candidate | None) -> Entry | None:
+    """Return the report of a node that has reserved its turn; None without a reservation."""
+    candidate = armed(this.trial)
+    if not (this.reserved and waits and candidate):
+        return None
+    fingerprint = candidate.boot_set.fingerprint
+    return _trying(Claim(fingerprint=fingerprint, candidate=waits, at=this.reserved))
 
 
 def trying(board: Board, this: ThisNode, claim: Claim) -> Entry | None:
@@ -79,7 +113,7 @@ def trying(board: Board, this: ThisNode, claim: Claim) -> Entry | None:
     """
     told = own_entry(board, this, now=claim.at)
     entry = replace(_trying(claim), node=this.node)
-    before = told.all if told else ()
+    before = [each for each in told.all if not is_return(each)] if told else []
     return joined(entry, *standing(before, (entry,), board, this.trial, claim.at))
 
 
@@ -99,7 +133,7 @@ def _unless_needless(
         before = next((each for each in said if (each.said, each.candidate) == about), None)
         has_failed_again = before and entry.said is Said.WORSE and before.at < entry.at
         has_result = before and (before.shared, bool(before.why)) < (entry.shared, bool(entry.why))
-        if before and not has_failed_again and not has_result:
+        if before and entry.said is not Said.SOUND and not has_failed_again and not has_result:
             yield replace(entry, at=before.at, why=before.why)
         elif before or not _is_needless(board, entry, now):
             yield entry
@@ -108,14 +142,13 @@ def _unless_needless(
 def _called(said: Iterable[Entry], trial: Trial, now: Timestamp) -> Entry | None:
     """Return the node's reboot request, as long as its candidate waits; None without one."""
     call = next((each for each in said if each.said is Said.NEXT), None)
-    lasts = call and trial.phase is Phase.ARMED and seconds_since(call.at, now) < NEXT_LASTS
+    lasts = call and trial.phase is Phase.ARMED and is_fresh_request(call, now)
     return call if lasts else None
 
 
-def _result(
-    board: Board, said: Iterable[Entry], trial: Trial, claim: Claim | None, now: Timestamp
-) -> Entry | None:
+def _result(board: Board, said: Iterable[Entry], this: ThisNode, now: Timestamp) -> Entry | None:
     """Return the report on the last candidate that had permission; None if there is no result."""
+    trial, claim = this.trial, this.claim
     if claim is None:
         return None
     entry = _trying(claim)
@@ -124,16 +157,16 @@ def _result(
     if _may_run(trial, claim, now):
         return entry
     if trial.known_good and trial.known_good.fingerprint == claim.fingerprint:
-        return _since_proven(board, said, trial, claim, replace(entry, said=Said.SOUND, at=now))
+        return _since_proven(board, said, this, claim, replace(entry, said=Said.SOUND, at=now))
     return None
 
 
 def _report_of(failed: Condemned, entry: Entry) -> Entry | None:
-    """Return a report with the result of a failed trial; None if its fault lay elsewhere.
+    """Return the report of a failed trial; None if its fault lay elsewhere, or after a recall.
 
     A fault that may lie elsewhere is never `worse`, unless the known-good turns out to be sound.
     """
-    if failed.control is Control.OVER:
+    if failed.control is Control.OVER or failed.recalled:
         return None
     is_open = failed.control in {Control.DOUBTED, Control.ELSEWHERE}
     return replace(
@@ -177,30 +210,44 @@ def _may_run(trial: Trial, claim: Claim, now: Timestamp) -> bool:
     candidate = armed(trial)
     if candidate is None or candidate.boot_set.fingerprint != claim.fingerprint:
         return trial.phase is Phase.TRIAL
+    if claim.at < trial.forgiven_at:  # «retry» has armed it again: that permission is spent
+        return False
     return trial.running is None or seconds_since(claim.at, now) < LEAVE_LASTS
 
 
 def _since_proven(
-    board: Board, said: Iterable[Entry], trial: Trial, claim: Claim, sound: Entry
+    board: Board, said: Iterable[Entry], this: ThisNode, claim: Claim, sound: Entry
 ) -> Entry:
     """Return a node's report on a candidate that it has proven: `sound`, unless it broke since.
 
     If the network breaks during the soak, the report is `worse` until the next sound verdict, or
-    `trying` if the fault may lie elsewhere. After the soak, the candidate is not to blame.
+    `trying` if the fault may lie elsewhere. After the soak, only a crash counts against it.
     """
+    trial, now = this.trial, sound.at
     runs = trial.running and trial.running.boot_set.fingerprint == claim.fingerprint
     verdict = trial.judged if runs else None
     same = (each for each in said if each.boot_set in {"", sound.boot_set})
     before = next((each for each in same if each.candidate == claim.candidate), None)
-    broke = before if before and (before.said is Said.WORSE or before.why) else None
-    if verdict is None or verdict.outcome is not Outcome.WORSE:
-        return sound if verdict and verdict.outcome is Outcome.SOUND else broke or sound
-    if broke and (broke.said is Said.WORSE or verdict.elsewhere):
+    success = before if before and before.said is Said.SOUND else None
+    broke = (
+        before if before and not success and (before.said is Said.WORSE or before.why) else None
+    )
+    if crash := why_crashed(trial):
+        is_told = broke is not None and broke.said is Said.WORSE
+        return broke if broke and is_told else replace(sound, said=Said.WORSE, why=crash)
+    outcome = verdict.outcome if verdict else None
+    if verdict and outcome is Outcome.WORSE:
+        if broke and (broke.said is Said.WORSE or verdict.elsewhere):
+            return broke
+        is_fresh = seconds_since(before.at if before else claim.at, now) < board.rules.soak
+        if broke or is_fresh or (success and success.soaking):
+            how = Said.TRYING if verdict.elsewhere else Said.WORSE
+            return replace(sound, said=how, why=first_reason(verdict))
+    elif broke and outcome is not Outcome.SOUND:
         return broke
-    if broke or seconds_since(before.at if before else claim.at, sound.at) < board.rules.soak:
-        how = Said.TRYING if verdict.elsewhere else Said.WORSE
-        return replace(sound, said=how, why=first_reason(verdict))
-    return sound
+    if success and is_settled(success, board.rules, now):
+        return success
+    return soaked(success or replace(sound, soaking=True), trial, this.observed, board.rules, now)
 
 
 # --- the report of a rehearsal ------------------------------------------------------------------
@@ -243,7 +290,8 @@ def joined(*said: Entry) -> Entry | None:
 def _rank(report: Entry) -> int:
     """Return a report's place in its entry. A fault from elsewhere must not hide a failure."""
     is_elsewhere = report.said is Said.TRYING and report.shared
-    return _ORDER.index(Said.SOUND if is_elsewhere else report.said)
+    said = Said.TRYING if report.soaking else report.said
+    return _ORDER.index(Said.SOUND if is_elsewhere else said)
 
 
 def standing(
@@ -282,7 +330,7 @@ def _is_taken_back(bad: Entry, trial: Trial) -> bool:
     if trial.forgiven_at and bad.at <= trial.forgiven_at:
         return True
     is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
-    well = (armed(trial), trial.running if is_sound else None)
+    well = (armed(trial), trial.running if is_sound and not why_crashed(trial) else None)
     return any(choice and shown(choice.boot_set.fingerprint) == bad.boot_set for choice in well)
 
 

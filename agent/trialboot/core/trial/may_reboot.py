@@ -34,7 +34,8 @@ def against_reboot(
     - `package_run`: the name of the running package manager, or empty.
     - `unfinished`: a decision has not been fully performed yet.
     - `stale`: something has changed since the outlook was taken.
-    - `no_permission`: why the fleet makes an armed candidate wait; empty if it may be tried.
+    - `no_permission`: why the fleet makes an armed candidate wait; empty if it may be tried. For
+      a node that wants a reboot without a trial: why it is not its turn.
     - `armed`: the operator wants each change tried.
     """
     return (
@@ -43,6 +44,7 @@ def against_reboot(
         *_against_phase(trial),
         *(_against_first_boot(trial, outlook) if armed else ()),
         *_against_next_boot(trial, outlook, no_permission),
+        *((no_permission,) if trial.wants_reboot and no_permission else ()),
     )
 
 

@@ -15,6 +15,7 @@ from trialboot.core.regex import regex
 from trialboot.core.verify.checkname import CheckName
 from trialboot.core.verify.clusterpromises import (
     NodeReady,
+    Resource,
     RunningPods,
     Workload,
     is_looping,
@@ -40,7 +41,7 @@ _LACKS_IMAGE: Final = frozenset(
 """The kubelet's reasons for a container whose image cannot be pulled."""
 _LACKS_OBJECT: Final = regex(r'^(?:configmap|secret) ".*" not found|^couldn.t find key ')
 """The kubelet's messages for a container whose ConfigMap or Secret is gone or incomplete."""
-_RUNTIME_REFUSES: Final = frozenset({"StartError", "RunContainerError", "ContainerCannotRun"})
+RUNTIME_REFUSES: Final = frozenset({"StartError", "RunContainerError", "ContainerCannotRun"})
 """The kubelet's reasons for a container whose program was never started."""
 _EXITED: Final = "Error"
 """The kubelet's reason for a program that has started, and has failed by itself."""
@@ -134,13 +135,18 @@ def _judge_losses(
     )
 
 
-def _resources(contract: Contract, view: ClusterView, strict: tuple[str, ...]) -> Check:
+def lost_resources(promises: Sequence[Resource], view: ClusterView) -> list[tuple[Promise, str]]:
+    """Return the resources of which fewer are allocatable than promised, each with a sentence."""
     now = Counter(dict(view.resources))
-    losses: list[tuple[Promise, str]] = [
+    return [
         (one, f"{now[one.name]} of {one.name} are allocatable, {one.amount} before")
-        for one in contract.resources
+        for one in promises
         if now[one.name] < one.amount
     ]
+
+
+def _resources(contract: Contract, view: ClusterView, strict: tuple[str, ...]) -> Check:
+    losses = lost_resources(contract.resources, view)
     idle = "" if contract.resources else UNPROMISED
     return check_of(CheckName.RESOURCES, *_judge_losses(losses, strict), idle=idle)
 
@@ -161,7 +167,7 @@ def _workloads(
             up.append(promised.name)
             if all(map(is_young, healthy)) and is_named(promised, strict):
                 young.append(f"{promised.name} has just started")
-        elif (excuse := _excuse(promised, pods, view)) and not is_named(promised, pinned):
+        elif (excuse := excuse_for(promised, pods, view)) and not is_named(promised, pinned):
             excused.append(f"{promised.name} {excuse}")
         else:
             losses.append((promised, f"{promised.name} {_fault(pods)}"))
@@ -181,7 +187,7 @@ def _workloads(
     )
 
 
-def _excuse(promised: Workload, pods: Sequence[NodePod], view: ClusterView) -> str:
+def excuse_for(promised: Workload, pods: Sequence[NodePod], view: ClusterView) -> str:
     """Return why it is not this boot's fault that a workload is not up; empty if it may be."""
     if not pods:
         return "has no pod on this node any more"
@@ -210,10 +216,10 @@ def _fault(pods: Sequence[NodePod]) -> str:
     pod, *_ = pods
     if is_up(pod):
         return "does not stay up, it did before"
-    return f"is not ready, it was before{_cause(pod)}"
+    return f"is not ready, it was before{cause_of(pod)}"
 
 
-def _cause(pod: NodePod) -> str:
+def cause_of(pod: NodePod) -> str:
     """Return the kubelet's words on the first container that does not run, after a colon."""
     for one in pod.containers:
         if one.trouble:
@@ -233,7 +239,7 @@ def _no_container_starts(
         if known:
             words = f"no container of the pod network starts, {len(known)} of its pods ran before"
             first, *_ = known
-            yield promised, f"{words}: {first.name}{_cause(first)}"
+            yield promised, f"{words}: {first.name}{cause_of(first)}"
 
 
 def _is_refused(subject: str, contract: Contract, view: ClusterView) -> bool:
@@ -241,7 +247,7 @@ def _is_refused(subject: str, contract: Contract, view: ClusterView) -> bool:
     names = {one.name for one in contract.workloads if one.subject == subject}
     uids = {uid for one in contract.running_pods if one.subject == subject for uid in one.uids}
     return any(
-        container.age is None and {container.trouble, container.last_end} & _RUNTIME_REFUSES
+        container.age is None and {container.trouble, container.last_end} & RUNTIME_REFUSES
         for pod in view.pods
         if pod.workload in names or pod.uid in uids
         for container in pod.containers

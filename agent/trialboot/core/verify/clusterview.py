@@ -1,6 +1,7 @@
 """Defines what the API server reports about this node: its state, its pods, and two Services."""
 
 from trialboot.core.dataclass import dataclass
+from trialboot.core.timestamp import NEVER, Timestamp
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, order=True)
@@ -63,6 +64,12 @@ class NodePod:
     is_ready: bool = False
     in_host_network: bool = False
     containers: tuple[PodContainer, ...] = ()
+    application: str = ""
+    """`NAMESPACE/NAME` of its Deployment or other owner; its own name if it has none."""
+    has_volumes: bool = False
+    """It needs a volume from a storage driver or a server."""
+    bound_at: Timestamp = NEVER
+    """When the kubelet accepted it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -73,6 +80,7 @@ class ClusterView:
     """The kubelet has reported in this boot. Until then the rest is empty, except `unready`."""
     unready: str = ""
     """Why the Node is not Ready; empty if it is."""
+    is_cordoned: bool = False
     resources: tuple[tuple[str, int], ...] = ()
     """Each allocatable extended resource, with its amount."""
     pods: tuple[NodePod, ...] = ()

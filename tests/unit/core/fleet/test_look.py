@@ -5,7 +5,15 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.fleet.samples import FIRMWARE, KERNEL, NEW, at, board, says
-from tests.unit.core.fleet.test_own_entry import BLESSED, BROKEN, CLAIM, SOUND, TRYING, others
+from tests.unit.core.fleet.test_own_entry import (
+    BLESSED,
+    BROKEN,
+    CLAIM,
+    SOUND,
+    TRYING,
+    others,
+    soaking,
+)
 from tests.unit.core.trial import test_machine as trials
 from trialboot.core.facts import Unknown
 from trialboot.core.fleet.armed import why_no_permission
@@ -68,7 +76,7 @@ def test_what_is_not_known_is_not_asked_for() -> None:
 def test_where_nothing_waits_the_entry_alone_is_settled() -> None:
     blessed = replace(WAITING, trial=BLESSED, claim=CLAIM, must_call=True)
     finding = look(blessed, TRYING, minute=20)
-    assert (finding.entry, finding.permission.why) == (SOUND, "no change waits here")
+    assert (finding.entry, finding.permission.why) == (soaking(20), "no change waits here")
     assert not finding.calls
 
 

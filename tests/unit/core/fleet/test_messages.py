@@ -54,7 +54,7 @@ def test_a_gate_that_is_misspelt_lets_nobody_go_and_is_told() -> None:
     assert read.unread == ("gate: «opened» is none of asks, open, closed, so nobody goes",)
 
 
-@pytest.mark.parametrize("text", ["", "30", "soon", "-1m", "٣m", "1h30m", "9" * 5000 + "s"])
+@pytest.mark.parametrize("text", ["", "30", "soon", "-1m", "٣m", "1h 30", "9" * 5000 + "s"])
 def test_a_soak_that_is_misspelt_is_a_long_one_and_told(text: str) -> None:
     read = board(soak=text)
     assert read.rules.soak == 86400.0
@@ -70,7 +70,7 @@ def test_failures_that_are_misspelt_are_one_and_told(text: str) -> None:
 
 def test_what_cannot_be_read_is_told_with_what_is_taken_instead() -> None:
     assert board(soak="30", failures="0", node__a="{", node__b="{}").unread == (
-        "soak: «30» is not a duration such as 30m, so one day is used",
+        "soak: «30» is not a duration such as 1h30m, so one day is used",
         "failures: «0» is not a positive number, so 1 is used",
         "node.a: it is not JSON",
         "node.b: `is` is none of next, trying, sound, worse, refused",

@@ -37,6 +37,10 @@ def mine(said: Said, minute: int = 0, *parts: str) -> Entry:
     return replace(says("me", said, minute, *parts), boot_set=shown(CLAIM.fingerprint))
 
 
+def soaking(minute: int) -> Entry:
+    return replace(mine(Said.SOUND, minute), soaking=True)
+
+
 TRYING, SOUND = mine(Said.TRYING, 10), mine(Said.SOUND, 20)
 BAD = replace(mine(Said.WORSE), why="bad")
 """As `trials.condemned` has it."""
@@ -101,7 +105,7 @@ def test_a_permission_is_for_the_candidate_that_was_armed_then() -> None:
 
 
 def test_a_blessed_candidate_is_sound_from_then_on() -> None:
-    assert say(BLESSED, TRYING) == mine(Said.SOUND, 21)
+    assert say(BLESSED, TRYING) == soaking(21)
     assert say(BLESSED, SOUND, minute=700) == SOUND
     assert say(replace(BLESSED, judged=None), SOUND, minute=700) == SOUND
 
@@ -110,8 +114,8 @@ def test_a_proof_is_not_written_where_enough_nodes_alike_have_proven_it() -> Non
     proofs = others(Said.SOUND)
     assert say(BLESSED, *proofs, minute=60) is None
     assert say(BLESSED, *proofs, SOUND, minute=60) == SOUND
-    assert say(BLESSED, *proofs[1:], minute=60) == mine(Said.SOUND, 60)
-    assert say(BLESSED, minute=60, rules=Rules(gate=Gate.OPEN)) == mine(Said.SOUND, 60)
+    assert say(BLESSED, *proofs[1:], minute=60) == soaking(60)
+    assert say(BLESSED, minute=60, rules=Rules(gate=Gate.OPEN)) == soaking(60)
 
 
 def test_a_network_that_breaks_in_the_soak_is_worse_until_it_is_sound_again() -> None:
@@ -119,7 +123,7 @@ def test_a_network_that_breaks_in_the_soak_is_worse_until_it_is_sound_again() ->
     assert say(BROKEN, SOUND, minute=49) == broke
     assert say(BROKEN, broke, minute=700) == broke
     assert say(replace(BROKEN, judged=None), broke, minute=700) == broke
-    assert say(BLESSED, broke, minute=700) == mine(Said.SOUND, 700)
+    assert say(BLESSED, broke, minute=700) == soaking(700)
 
 
 def test_a_network_that_breaks_later_is_not_the_candidates_fault() -> None:
@@ -133,7 +137,7 @@ def test_a_verdict_on_another_boot_set_is_not_about_the_candidate() -> None:
 
 def test_what_a_node_said_of_an_earlier_candidate_is_replaced() -> None:
     before = mine(Said.WORSE, 0, "kernel 1")
-    assert say(replace(BLESSED, judged=None), before) == mine(Said.SOUND, 21)
+    assert say(replace(BLESSED, judged=None), before) == soaking(21)
 
 
 def test_who_went_without_an_entry_tells_that_its_network_broke() -> None:

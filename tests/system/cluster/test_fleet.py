@@ -1,0 +1,121 @@
+"""The rollout board on a real cluster: the soak, a recall, and the only control plane node."""
+
+import os
+import signal
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import pytest
+
+from tests.system import toys
+from tests.system.cluster.running import Cluster
+from tests.system.switch import SERVER
+
+pytestmark = pytest.mark.long
+
+NOT_ITS_TURN = 3
+CONTROL_PLANE = "node-role.kubernetes.io/control-plane"
+
+
+def waits_because(cluster: Cluster, name: str, reason: str) -> bool:
+    code, said = cluster.nodes[name].ask("may-reboot")
+    return code == NOT_ITS_TURN and reason in said
+
+
+def try_change(cluster: Cluster, name: str) -> None:
+    cluster.reboot_by_kured(name)
+    cluster.start_kured(name)
+
+
+@contextmanager
+def frozen(cluster: Cluster, name: str) -> Iterator[None]:
+    """Stop systemd, and all that speaks to the cluster on a node, as a hung kernel does."""
+    machine, units = cluster.nodes[name].machine, ("trialbootd", "kubelet", "containerd")
+    machine.run(("systemctl", "kill", "--signal=STOP", *units))
+    init = int(machine.inside().parent.name)
+    os.kill(init, signal.SIGSTOP)  # or systemd's watchdog would restart the daemon
+    try:
+        yield
+    finally:
+        os.kill(init, signal.SIGCONT)
+        machine.run(("systemctl", "kill", "--signal=CONT", *units))
+
+
+def lose_api_server_at_shutdown(cluster: Cluster, name: str) -> None:
+    """Make the API server unreachable before the shutdown asks, as when it is this node's pod."""
+    cluster.nodes[name].machine.run(
+        (
+            *("systemd-run", "--remain-after-exit", "--property=After=trialboot-ask.service"),
+            f"--property=ExecStop=ip route add unreachable {SERVER}/32",
+            "true",
+        )
+    )
+
+
+def test_recall_takes_nodes_back_in_turn_when_kured_reboots_them(cluster: Cluster) -> None:
+    release, names = cluster.new_release(), ("n1", "n2")
+    before = [cluster.nodes[name].state()["known_good"]["release"] for name in names]
+    for name in names:
+        cluster.install(name, toys.kernel(release))
+        try_change(cluster, name)
+
+    def has_heard(name: str) -> bool:
+        cluster.nodes[name].ask("fleet")  # instead of waiting for its hourly poll
+        return bool(cluster.nodes[name].state()["known_good"]["release"] != release)
+
+    cluster.set_board(recall=release)
+    try:
+        cluster.wait("n1 has heard of the recall", lambda: has_heard("n1"))
+        cluster.wait_for_sentinel("n1")
+        cluster.wait("n2 has heard of the recall", lambda: has_heard("n2"))
+        cluster.wait("n2 waits", lambda: waits_because(cluster, "n2", "n1 is to be rebooted"))
+        flags = [cluster.nodes[name].machine.inside() / "run/reboot-required" for name in names]
+        assert [flag.exists() for flag in flags] == [True, False]
+        assert [cluster.booted[name] for name in names] == [[release], [release]]
+        for name in names:
+            try_change(cluster, name)
+    finally:
+        cluster.set_board(recall="")
+    assert [cluster.booted[name] for name in names] == [[release, old] for old in before]
+    assert [cluster.nodes[name].ask("next", "--exit-code")[0] for name in names] == [0, 0]
+
+
+def test_only_control_plane_node_reserves_its_turn_and_is_rebooted_once(cluster: Cluster) -> None:
+    release, node = cluster.new_release(), cluster.nodes["n3"]
+    cluster.server.kubectl("label", "node", "n3", f"{CONTROL_PLANE}=")
+    try:
+        cluster.reboot("n3")  # a node reads its role once in each boot
+        cluster.install("n3", toys.kernel(release))
+        cluster.wait_for_sentinel("n3")
+        assert cluster.said("n3").get("is") == "trying"
+        lose_api_server_at_shutdown(cluster, "n3")
+        try_change(cluster, "n3")
+    finally:
+        cluster.server.kubectl("label", "node", "n3", f"{CONTROL_PLANE}-")
+    assert cluster.booted["n3"][1:] == [release]
+    assert node.state()["known_good"]["release"] == release
+    assert "reserved its turn before" in node.machine.run(("journalctl", "-t", "trialboot-take"))
+
+
+def test_nobody_follows_a_node_that_freezes_in_its_soak(cluster: Cluster) -> None:
+    release = cluster.new_release()
+    cluster.set_board(soak="1m")
+    try:
+        cluster.install("n1", toys.kernel(release))
+        try_change(cluster, "n1")
+        cluster.wait("the soak of n1 runs", lambda: cluster.said("n1").get("boot"))
+        with frozen(cluster, "n1"):
+            cluster.install("n2", toys.kernel(release))
+            cluster.wait(
+                "n2 names the silent node",
+                lambda: waits_because(cluster, "n2", "n1 is silent"),
+                timeout=420,
+            )
+            assert "silent   n1" in cluster.nodes["n2"].ask("fleet")[1]
+            cluster.reboot("n2")  # by somebody who does not ask
+            assert release not in cluster.booted["n2"]
+        cluster.wait("n1 confirms", lambda: cluster.said("n1").get("is") == "sound", timeout=420)
+    finally:
+        cluster.set_board(soak="0")
+    try_change(cluster, "n2")
+    assert cluster.booted["n2"][-1] == release
