@@ -22,7 +22,7 @@ from trialboot.core.verify.clusterpromises import (
     is_up,
     is_young,
 )
-from trialboot.core.verify.clusterview import ClusterView, NodePod
+from trialboot.core.verify.clusterview import ClusterView, NodePod, PodContainer
 from trialboot.core.verify.contract import Contract, is_named
 from trialboot.core.verify.promises import Promise
 from trialboot.core.verify.verdict import (
@@ -39,12 +39,13 @@ _LACKS_IMAGE: Final = frozenset(
     {"ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "RegistryUnavailable"}
 )
 """The kubelet's reasons for a container whose image cannot be pulled."""
-_LACKS_OBJECT: Final = regex(r'^(?:configmap|secret) ".*" not found|^couldn.t find key ')
+_LACKS_OBJECT: Final = regex(r'^(?:configmap|secret) ".*" not found| find key \S+ in ')
 """The kubelet's messages for a container whose ConfigMap or Secret is gone or incomplete."""
 RUNTIME_REFUSES: Final = frozenset({"StartError", "RunContainerError", "ContainerCannotRun"})
 """The kubelet's reasons for a container whose program was never started."""
 _EXITED: Final = "Error"
 """The kubelet's reason for a program that has started, and has failed by itself."""
+_ENDED: Final = (_EXITED, "Completed", "Unknown")
 _POLL_AT_REST: Final = 30.0
 """The fewest seconds between two polls outside a trial: a whole fleet may be failing."""
 _STALE: Final = "the kubelet has not reported in this boot"
@@ -79,8 +80,7 @@ def is_poll_due(
         return False
     if isinstance(view, Unknown) or view.unready or (on_trial and view.is_of_this_boot):
         return True
-    readers = (*CHECKS, CheckName.PROOF)
-    return any(check.answer is not CheckAnswer.PASS for check in last if check.name in readers)
+    return any(check.answer is not CheckAnswer.PASS for check in last)
 
 
 def as_waiting(checks: Sequence[Check]) -> tuple[Check, ...]:
@@ -204,9 +204,14 @@ def _lack(pod: NodePod, view: ClusterView) -> str:
     # In a small cluster the drain leaves the DNS pods without a node until this trial has ended.
     is_drained = all(other.workload for other in view.pods)
     has_no_dns = is_drained and view.dns_service is not None and not view.dns_service.backends
-    has_run = any(one.age is not None or one.last_end == _EXITED for one in pod.containers)
+    has_run = any(one.age is not None or _has_exited(one) for one in pod.containers)
     needs_dns = has_no_dns and has_run and not pod.in_host_network
     return "may wait for the cluster's DNS, which has no ready pod" if needs_dns else ""
+
+
+def _has_exited(container: PodContainer) -> bool:
+    """Return whether a container's program ran in this boot, and failed by itself."""
+    return container.has_started and container.last_end == _EXITED
 
 
 def _fault(pods: Sequence[NodePod]) -> str:
@@ -222,6 +227,8 @@ def _fault(pods: Sequence[NodePod]) -> str:
 def cause_of(pod: NodePod) -> str:
     """Return the kubelet's words on the first container that does not run, after a colon."""
     for one in pod.containers:
+        if one.trouble in _ENDED and not one.has_started:  # the last shutdown ended it
+            return f": container {one.name} has not been started in this boot"
         if one.trouble:
             return f": container {one.name}: {one.trouble}{one.message and f': {one.message}'}"
     return ""

@@ -47,6 +47,8 @@ class PodContainer:
     """
     restarts: int = 0
     """Restarts in this boot."""
+    has_started: bool = False
+    """The kubelet has tried to start it in this boot."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -27,7 +27,10 @@ def with_runs(host: Host, view: ClusterView) -> ClusterView | Unknown:
             logs = pods.read_logs(logged[pod.uid], container.name, boot)
             starts = pods.read_starts(host, logged[pod.uid], container.name, boot)
             restarts = pods.count_restarts(logs, starts)
-        return replace(container, age=ages.get(container.identity), restarts=restarts or 0)
+        age = ages.get(container.identity)
+        return replace(
+            container, age=age, restarts=restarts or 0, has_started=restarts is not None
+        )
 
     completed = (
         replace(pod, containers=tuple(complete(pod, one) for one in pod.containers))

@@ -29,7 +29,15 @@ def unready(one: NodePod) -> NodePod:
 
 
 def down(one: NodePod, trouble: str, message: str = "", last_end: str = "") -> NodePod:
-    container = PodContainer(name="main", trouble=trouble, message=message, last_end=last_end)
+    container = PodContainer(
+        name="main", trouble=trouble, message=message, last_end=last_end, has_started=True
+    )
+    return replace(one, is_ready=False, containers=(container,))
+
+
+def left_over(one: NodePod, end: str) -> NodePod:
+    """Return a pod whose container the last shutdown has ended, and nothing has started since."""
+    container = PodContainer(name="main", trouble=end, last_end=end)
     return replace(one, is_ready=False, containers=(container,))
 
 

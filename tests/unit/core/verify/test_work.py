@@ -4,7 +4,16 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.verify.clusterviews import DNS, down, pod, refused, running, unready, view
+from tests.unit.core.verify.clusterviews import (
+    DNS,
+    down,
+    left_over,
+    pod,
+    refused,
+    running,
+    unready,
+    view,
+)
 from tests.unit.core.verify.nodes import CILIUM, Node
 from tests.unit.core.verify.stories import Story, expected, promise, same, told, unsure, worse
 from trialboot.core.facts import Unknown
@@ -22,6 +31,7 @@ NO_REPORT = "the kubelet has not reported in this boot"
 CSI_UNREADY = "daemonset ns/csi is not ready, it was before"
 SECCOMP = ": container main: CrashLoopBackOff: error loading seccomp filter"
 NONE_STARTS = "no container of the pod network starts, 1 of its pods ran before: ns/app-x7k2p"
+UNSTARTED = ": container main has not been started in this boot"
 NO_DNS = replace(DNS, backends=())
 
 
@@ -205,10 +215,9 @@ STORIES: dict[str, Story] = {
     ),
     "there is no DNS, and the pod was never started": worse(
         node(),
-        node(pods=(down(CSI, "ContainerCreating"), ETCD), dns_service=NO_DNS),
-        "no container of the pod network starts, 1 of its pods ran before: ns/csi-x7k2p: "
-        "container main: ContainerCreating",
-        f"{CSI_UNREADY}: container main: ContainerCreating",
+        node(pods=(left_over(CSI, "Error"), ETCD), dns_service=NO_DNS),
+        f"no container of the pod network starts, 1 of its pods ran before: ns/csi-x7k2p{UNSTARTED}",
+        f"{CSI_UNREADY}{UNSTARTED}",
     ),
     "the cluster has no DNS Service": elsewhere(
         node(pods=(unready(CSI), ETCD), dns_service=None), CSI_UNREADY
@@ -244,6 +253,22 @@ STORIES: dict[str, Story] = {
     ),
     "the runtime starts no application": worse(
         with_pods(ETCD, APP), with_pods(ETCD, refused(APP)), f"{NONE_STARTS}{SECCOMP}", at=130
+    ),
+    **{
+        f"no sandbox starts for a container whose last end was {end}": worse(
+            with_pods(APP), with_pods(left_over(APP, end)), f"{NONE_STARTS}{UNSTARTED}"
+        )
+        for end in ("Completed", "Unknown")
+    },
+    "the only container has just failed": worse(
+        with_pods(APP), with_pods(down(APP, "Error")), f"{NONE_STARTS}: container main: Error"
+    ),
+    "the runtime refuses a container, and the cluster has no DNS": worse(
+        with_pods(CSI),
+        node(pods=(refused(CSI),), dns_service=NO_DNS),
+        f"no container of the pod network starts, 1 of its pods ran before: ns/csi-x7k2p{SECCOMP}",
+        f"{CSI_UNREADY}{SECCOMP}",
+        at=130,
     ),
     "no sandbox starts": worse(
         with_pods(ETCD, APP),
@@ -377,7 +402,7 @@ def failing(name: str) -> tuple[Check, ...]:
         (None, (), 0, False, True),
         (HEALTHY, (), 0, True, True),
         (HEALTHY, (), 600, False, False),
-        (HEALTHY, failing("links"), 600, False, False),
+        (HEALTHY, failing("links")[:1], 600, False, False),
         (HEALTHY, failing("workloads"), 29, False, False),
         (HEALTHY, failing("workloads"), 30, False, True),
         (HEALTHY, failing("proof"), 30, False, True),

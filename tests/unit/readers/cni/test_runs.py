@@ -36,7 +36,7 @@ def test_only_restarts_of_this_boot_count(tmp_path: Path) -> None:
     node.log(f"ns_csi_{CILIUM}", "main", 6, at=BEGAN - 60)
     for attempt in (7, 8, 9):
         node.log(f"ns_csi_{CILIUM}", "main", attempt)
-    assert container(node).restarts == 2
+    assert (container(node).restarts, container(node).has_started) == (2, True)
 
 
 def test_without_a_list_of_processes_nothing_is_known(tmp_path: Path) -> None:
