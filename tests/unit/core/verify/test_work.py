@@ -216,7 +216,8 @@ STORIES: dict[str, Story] = {
     "there is no DNS, and the pod was never started": worse(
         node(),
         node(pods=(left_over(CSI, "Error"), ETCD), dns_service=NO_DNS),
-        f"no container of the pod network starts, 1 of its pods ran before: ns/csi-x7k2p{UNSTARTED}",
+        "no container of the pod network starts, 1 of its pods ran before: "
+        f"ns/csi-x7k2p{UNSTARTED}",
         f"{CSI_UNREADY}{UNSTARTED}",
     ),
     "the cluster has no DNS Service": elsewhere(
