@@ -78,9 +78,9 @@ def return_turn(
     own = next((e for e in board.said_by(node) if is_return(e) and e.said is Said.NEXT), None)
     if own and _is_valid(own, now):
         return go, None
-    others = [e for e in board.said_by_others(node) if e.candidate == target and _is_valid(e, now)]
+    others = [e for e in board.said_by_others(node) if is_return(e) and _is_valid(e, now)]
     going = [each for each in others if each.said is Said.NEXT]
-    back = count_nodes(each for each in others if each.said is Said.SOUND)
+    back = count_nodes(e for e in others if e.said is Said.SOUND and e.candidate == target)
     if back >= ENOUGH or board.rules.gate is Gate.OPEN:
         return go, None
     if count_nodes(going) >= max(1, back):

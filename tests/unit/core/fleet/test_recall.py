@@ -79,6 +79,12 @@ def test_second_node_waits_until_the_first_is_back_and_sound() -> None:
     assert poll("a", back, trial=BACK, now="2026-01-09T00:00:00Z").entry is None
 
 
+def test_nodes_with_different_earlier_kernels_take_turns_too() -> None:
+    other = replace(RECALLED, known_good=trials.OTHER.boot_set)
+    assert not may_go(poll("b", going("a"), trial=other))
+    assert not may_go(poll("b", going("a"), *returned(2), trial=other))
+
+
 def test_as_many_go_at_once_as_are_back() -> None:
     assert may_go(poll("c", going("a"), *returned(2)))
     assert not may_go(poll("c", going("a"), going("b"), *returned(2)))
