@@ -90,5 +90,5 @@ def test_of_many_that_reboot_in_the_same_second_one_tries_it(keys, tmp_path):
 
 def test_a_rule_that_lets_two_nodes_try_it_is_found_out(keys, tmp_path):
     mutants = {mutant.name: mutant for mutant in mutants_of(decision)}
-    with mutants["decision._is_busy: True -> False"].alive():
+    with mutants["decision._is_busy: return entry.is_under_way -> return ()"].alive():
         assert play(replace(BAD, rebooter=Rebooter.NIGHTLY, days=2), keys, tmp_path).tried > 1

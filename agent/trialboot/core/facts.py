@@ -45,3 +45,14 @@ class ApiServer:
     """It gave any answer at all, even a refusal."""
     is_own: bool = False
     """It runs on this node, or is reached through it: its silence may be this boot's fault."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Keepers:
+    """What would keep evidence of a crash on this host."""
+
+    pstore: str = ""
+    """The backend of pstore; empty without one."""
+    kdump: bool = False
+    watchdog: bool = False
+    """A watchdog has a boot status. Not every driver sets it."""

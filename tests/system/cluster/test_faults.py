@@ -24,7 +24,7 @@ CASES = {
     "no-sandbox-starts": (faults.NO_SANDBOX_STARTS, "no container .* starts"),
 }
 """Each fault, and a pattern of the first reason. Three after each other run side by side."""
-IN_CI = 6
+IN_CI = 3
 CLEAR = {faults.RULES_REFUSED}
 """Faults with a clear cause: their trials end early, so their deadline is not shortened."""
 

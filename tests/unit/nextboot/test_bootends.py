@@ -6,7 +6,8 @@ import pytest
 
 from tests.fakes.folder import NOON, folder_host, write
 from trialboot.cli.history import end_lines
-from trialboot.core.trial.bootend import Ends, Keepers
+from trialboot.core.facts import Keepers
+from trialboot.core.trial.bootend import Ends
 from trialboot.core.trial.values import Trial
 from trialboot.nextboot.bootends import UPTIMES, record_ends
 from trialboot.readers.crashes import read_keepers

@@ -27,5 +27,5 @@ def test_the_known_good_is_recognised_after_a_rollback(tmp_path, image):
     kept = node.prove().known_good.fingerprint
     line = f"BOOT_IMAGE=/trialboot/{kept}/vmlinuz {ARGUMENTS} trialboot.boot={kept}"
     node.boots(OLD, boot=NEXT_BOOT, command_line=line)
-    node.write("/proc/version", f"Linux version {OLD} (buildd@builder) (gcc 11.4.0) {BUILD}\n")
+    node.write("/proc/version", f"Linux version {OLD} (root@builder) (gcc 11.4.0) {BUILD}\n")
     assert known(node.look().running).boot_set.fingerprint == kept

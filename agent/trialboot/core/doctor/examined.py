@@ -6,12 +6,11 @@ from typing import Final, NamedTuple
 from trialboot.core.architecture import X86_64, Architecture
 from trialboot.core.bootset import Fingerprint
 from trialboot.core.dataclass import dataclass
-from trialboot.core.facts import Unknown
+from trialboot.core.facts import Keepers, Unknown
 from trialboot.core.language import Word
 from trialboot.core.loaders.menu import Menu
 from trialboot.core.protection import Protection
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.bootend import Keepers
 
 ALMOST_FULL: Final = 64 << 20
 """Bytes. With less room than this, the host may soon fail to store decisions."""

@@ -105,17 +105,6 @@ class Evidence:
     after_drill: bool = False
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Keepers:
-    """What would keep evidence of a crash on this host."""
-
-    pstore: str = ""
-    """The backend of pstore; empty without one."""
-    kdump: bool = False
-    watchdog: bool = False
-    """A watchdog has a boot status. Not every driver sets it."""
-
-
 def with_evidence(before: Ends | None, found: Evidence, boot: BootId, at: Timestamp) -> Ends:
     """Add the boots that have ended to the record. Dumps older than the record count for none."""
     known = before or Ends(boot=boot, dumps=tuple(dump.identity for dump in found.dumps))

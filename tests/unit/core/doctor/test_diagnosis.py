@@ -29,10 +29,9 @@ from trialboot.core.doctor.safety import (
     against_environment_block,
     protection,
 )
-from trialboot.core.facts import EntryId, Unknown
+from trialboot.core.facts import EntryId, Keepers, Unknown
 from trialboot.core.loaders.menu import GRUB_BLS, KNOWN_GOOD, SAVED, SYSTEMD_BOOT, Menu, MenuEntry
 from trialboot.core.protection import Protection, against_least, is_below
-from trialboot.core.trial.bootend import Keepers
 from trialboot.core.words import Level
 
 GIB: Final = 1 << 30
