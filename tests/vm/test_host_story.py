@@ -15,7 +15,7 @@ import pytest
 from tests.vm import command, packages, stories
 from tests.vm.image import Image
 from tests.vm.machine import Extra, Hardware
-from tests.vm.node import Node, Say
+from tests.vm.node import Node, Say, steady_disk
 
 pytestmark = [pytest.mark.vm, pytest.mark.long]
 
@@ -43,15 +43,16 @@ CALL, INVALID_OPCODE = b"\xe8\0\0\0\0", b"\x06"
 
 
 @pytest.fixture
-def server(image: Image, tmp_path: Path, say: Say) -> Iterator[Node]:
-    """A running node without trialboot, with /data in its fstab and a RAID1 in its mdadm.conf."""
+def server(image: Image, package: Path, tmp_path: Path, say: Say) -> Iterator[Node]:
+    """A running, armed node with /data in its fstab and a RAID1 in its mdadm.conf."""
     (tmp_path / "empty").mkdir()
     packages.write_disk(tmp_path / "data", 16, tmp_path / "empty")
     command.output("truncate", "--size=16M", tmp_path / "left", tmp_path / "right")
     extras = tuple(Extra(name, tmp_path / name) for name in ("data", "left", "right"))
     (mdadm,) = packages.download(tmp_path, "mdadm", release=image.release)
-    with Node(image, tmp_path / "node", say, None, Hardware(extras=extras)) as node:
-        node.boot()
+    disk = steady_disk(image, package, say)
+    with Node(image, tmp_path / "node", say, disk, Hardware(extras=extras)) as node:
+        stories.boot_known_good(node)
         node.write("/root/mdadm.deb", mdadm.read_bytes())
         # Only unpacked: in the initrd it would assemble the array before a disk is lost.
         node.exec("dpkg-deb --fsys-tarfile /root/mdadm.deb | tar -xC / --keep-directory-symlink")
@@ -69,8 +70,10 @@ def server(image: Image, tmp_path: Path, say: Say) -> Iterator[Node]:
         yield node
 
 
-def test_lost_disks_fail_a_trial_and_an_oops_fails_at_rest(server: Node, package: Path) -> None:
-    server.set_up(package)
+def test_lost_disks_fail_a_trial_and_an_oops_fails_at_rest(server: Node) -> None:
+    server.exec("systemctl restart systemd-sysctl.service")  # the daemon verifies after it
+    contracts = "/var/lib/trialboot/contracts.json"
+    assert server.wait_until(lambda: "RaidMembers" in server.read(contracts), 300)
     assert_promises(server)
 
     reboot_with_argument(server, "harmless=1")

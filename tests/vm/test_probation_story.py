@@ -2,24 +2,33 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from tests.vm import hosts, loaderfiles, stories
-from tests.vm.node import NO_PROBATION, Node
+from tests.vm import loaderfiles, stories
+from tests.vm.image import Image
+from tests.vm.machine import Hardware
+from tests.vm.node import NO_PROBATION, Node, Say, steady_disk
 
 pytestmark = [pytest.mark.vm, pytest.mark.long]
 
-HOST = hosts.HOSTS["grub-uefi"]
+
+@pytest.fixture
+def server(image: Image, package: Path, tmp_path: Path, say: Say) -> Iterator[Node]:
+    """The armed disk of the other stories, running with UEFI."""
+    disk = steady_disk(image, package, say)
+    with Node(image, tmp_path / "node", say, disk, Hardware(firmware="uefi")) as node:
+        stories.boot_known_good(node)
+        yield node
 
 
 def test_blessed_kernel_survives_power_cut_and_is_rolled_back_after_two_panics(
-    fresh: Node, package: Path
+    server: Node,
 ) -> None:
-    node = fresh
+    node = server
     node.exec("systemctl unmask systemd-pstore.service && systemctl enable systemd-pstore.service")
-    node.set_up(package)
     node.exec(f"rm {NO_PROBATION} && systemctl restart trialbootd.service")
     stories.repair_cni(node)
     stories.upgrade(node)
