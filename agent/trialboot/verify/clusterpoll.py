@@ -4,10 +4,10 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from math import inf
-from typing import Final
+from typing import Any, Final
 
 from trialboot.config import read_right_part
-from trialboot.core.errors import StoreError, TrialbootError
+from trialboot.core.errors import ClusterError, StoreError, TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.clusterchecks import is_poll_due
 from trialboot.core.verify.clusterview import ClusterView
@@ -19,6 +19,7 @@ from trialboot.writers import store
 
 WORKER: Final = "view-cluster"
 _RECORD: Final = f"{store.RUN}/cluster.json"
+_RESULT: Final[Any] = ClusterView | Unknown
 _SERVICES: Final = f"{store.RUN}/cluster-services.json"
 """The Services as this boot has last seen them; it saves requests."""
 _SOCKET_SECONDS: Final = 4.0
@@ -54,14 +55,30 @@ class ClusterPoller:
 def poll(host: Host) -> ClusterView | Unknown:
     """Return the API server's view of this node, with what this host shows of its containers."""
     try:
-        view = run_sub_worker(host, WORKER, work, _RECORD, ClusterView, limit=_LIMIT)
+        view: ClusterView | Unknown = run_sub_worker(
+            host, WORKER, work, _RECORD, _RESULT, limit=_LIMIT
+        )
     except (OSError, TrialbootError) as error:  # somebody other than root runs «trialboot verify»
         return Unknown(f"the API server cannot be asked: {error}")
     return view if isinstance(view, Unknown) else with_runs(host, view)
 
 
 def work(host: Host) -> None:
-    """Poll the API server once, and store the result. Raises `TrialbootError`."""
+    """Poll the API server once, and store the result. Raises `TrialbootError`.
+
+    No answer is a result too: a failed unit would make systemd call this host degraded.
+    """
+    try:
+        view = _read(host)
+    except ClusterError as error:
+        store.save(host, _RECORD, Unknown(str(error)))
+        return
+    store.save(host, _RECORD, view)
+    with suppress(StoreError):
+        store.save(host, _SERVICES, replace(view, pods=()))
+
+
+def _read(host: Host) -> ClusterView:
     # Only this service needs TLS and YAML.
     from trialboot.cluster.api import Api  # noqa: PLC0415
     from trialboot.cluster.node import node_name  # noqa: PLC0415
@@ -71,7 +88,4 @@ def work(host: Host) -> None:
     kept = store.load(host, _SERVICES, ClusterView)
     before = kept if isinstance(kept, ClusterView) else None
     with Api(host, config.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
-        view = read_view(api, node_name(api, config.name or None), host.boot_id(), before)
-    store.save(host, _RECORD, view)
-    with suppress(StoreError):
-        store.save(host, _SERVICES, replace(view, pods=()))
+        return read_view(api, node_name(api, config.name or None), host.boot_id(), before)

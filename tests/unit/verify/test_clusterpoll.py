@@ -20,7 +20,7 @@ from trialboot.core.verify.facts import Observation
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Control, Outcome, Phase
 from trialboot.host.door import Host
-from trialboot.verify import learned, verification
+from trialboot.verify import clusterpoll, learned, verification
 from trialboot.writers import store
 
 NODE = replace(FLANNEL, gateways=())
@@ -130,3 +130,11 @@ def test_an_answer_to_the_poll_shows_that_the_node_is_not_cut_off(
 ) -> None:
     reboot_into(host, server, Trial(phase=Phase.TRIAL), AHEAD)
     assert verify(host).outcome is Outcome.SOUND
+
+
+def test_a_silent_server_is_a_result_and_no_failure_of_the_worker(
+    host: Host, server: ApiServer
+) -> None:
+    server.refuse_connections()
+    clusterpoll.work(host)
+    assert clusterpoll.poll(host).why.startswith(f"{server.url} did not answer")
