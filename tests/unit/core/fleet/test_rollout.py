@@ -117,9 +117,12 @@ BAD_TWICE = {
         "rollout._write: node._replace(stage=Stage.TOO_LATE) if node.stage is Stage.CLAIMS else "
         "node -> node"
     ),
-    "nobody waits for a node that tries it": "decision._is_busy: True -> False",
+    "nobody waits for a node that tries it": (
+        "decision._is_busy: return entry.is_under_way -> return ()"
+    ),
     "a failure is forgotten when its node tries a newer kernel": (
-        "own_entry.standing: yield (each if each.said is Said.WORSE else worse) -> pass"
+        "own_entry.standing: yield (each if (each.said, each.shared) == (report.said, "
+        "report.shared) else report) -> pass"
     ),
     "a node on trial takes its entry back": (
         "own_entry._result: _may_run(trial, claim, now) -> False"
