@@ -11,7 +11,7 @@ import pytest
 from tests.unit.core.verify.nodes import ALL, CILIUM, Node
 from tests.unit.core.verify.stories import SOUND, Story, checks_of, promise
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.judging import Patience, Sample, judge_samples
+from trialboot.core.verify.judging import STANDING, Patience, Sample, judge_samples
 from trialboot.core.verify.running import STEADY_SECONDS
 from trialboot.core.verify.verdict import Verdict
 
@@ -44,8 +44,16 @@ def judged(learned: Node, start: Start) -> tuple[float, Verdict]:
 
 
 def coming(node: Node, whole: float, chance: Random) -> Start:
-    """Let the parts of a node come by chance until it is whole."""
+    """Let the parts of a node come by chance until it is whole.
+
+    Its uplinks come within two minutes: after that they count as dead.
+    """
     when = {part: [chance.uniform(0, whole) for _ in getattr(node, part)] for part in PARTS}
+    uplinks = {route.link for route in node.routes if route.destination == "default"}
+    when["links"] = [
+        min(time, STANDING) if link.name in uplinks else time
+        for link, time in zip(node.links, when["links"], strict=True)
+    ]
 
     def start(at: float) -> Node:
         agents = node.with_agent(age=at - READY)

@@ -21,6 +21,7 @@ from trialboot.core.verify.clusterchecks import as_waiting, cluster_checks, is_p
 from trialboot.core.verify.clusterview import ClusterView, NodePod, PodContainer
 from trialboot.core.verify.contract import Amendments, lines_of, with_node
 from trialboot.core.verify.facts import Observation
+from trialboot.core.verify.hostfacts import HostState
 from trialboot.core.verify.verdict import Check, CheckAnswer
 
 CSI, ETCD, APP = pod("csi"), pod("etcd", "static", in_host_network=True), pod("app", "")
@@ -294,6 +295,13 @@ STORIES: dict[str, Story] = {
         node(resources=()),
         notes=("0 of nvidia.com/gpu are allocatable, 8 before (no change is on trial)",),
         on_trial=False,
+    ),
+    # --- the host
+    "the kernel has oopsed": worse(
+        replace(node(), host=HostState(kernel=(("tainted", 0),))),
+        replace(node(), host=HostState(kernel=(("tainted", 128),))),
+        "kernel oops in this boot (taint bit 7 is set): see «journalctl -k»",
+        at=60,
     ),
     # --- the order of reasons
     "a pod is named after what explains it": worse(
