@@ -72,11 +72,16 @@ def _partition_on(host: Host, number: str) -> Partition | Unknown:
     return words if isinstance(words, Unknown) else partition_of(words, block_size(host, number))
 
 
-def is_read_from(host: Host, folder: str, partition: Partition | None) -> bool:
-    """Return whether a partition holds what is written to the ESP at a folder now."""
+def is_read_from(
+    host: Host, folder: str, partition: Partition | None, *, in_doubt: bool = False
+) -> bool:
+    """Return whether a partition holds what is written to the ESP at a folder now.
+
+    `in_doubt` is the answer if the ESP's partitions cannot be read.
+    """
     mount = mount_of(host, folder)
     partitions = mount if isinstance(mount, Unknown) else partitions_of(host, mount)
-    return not isinstance(partitions, Unknown) and partition in partitions
+    return in_doubt if isinstance(partitions, Unknown) else partition in partitions
 
 
 def _against_array(array: ArrayMember) -> str:

@@ -137,7 +137,8 @@ class BootNext(TrialBlock):
         mounted ESP; the entry must then name another one.
         """
         ours = self._our_next()
-        if ours is None or self._is_elsewhere(ours):
+        # With twin ESPs a doubt counts as set: an overlooked one-shot boots without permission.
+        if ours is None or self._is_elsewhere(ours, in_doubt=self.is_on_array):
             return {}
         values = self.read()
         if isinstance(values, Unknown) or self._is_current(values.get(_SOURCE, "")):
@@ -176,10 +177,12 @@ class BootNext(TrialBlock):
             return self.has_entry() and not self._own_entries()
         return self._is_not_started()
 
-    def _is_elsewhere(self, entry: LoadOption) -> bool:
+    def _is_elsewhere(self, entry: LoadOption, *, in_doubt: bool = True) -> bool:
         """Return whether an entry starts from a partition that lacks what is written here."""
         has_several = self.is_on_array or bool(read_twin(self.host, self.folder))
-        return has_several and not is_read_from(self.host, self.folder, entry.partition)
+        return has_several and not is_read_from(
+            self.host, self.folder, entry.partition, in_doubt=not in_doubt
+        )
 
     def _is_not_started(self) -> bool:
         """Return whether BootNext is gone, and GRUB's copy has not cleared the one-shot.
