@@ -19,6 +19,12 @@ def waits_for_n1(cluster: Cluster, name: str) -> bool:
     return code == IN_VAIN and "n1" in said
 
 
+def is_proven(entry: dict, release: str) -> bool:
+    """Tell whether a node's entry has a success of this kernel. An older failure comes first."""
+    reports = (entry, *entry.get("earlier", ()))
+    return any(one.get("is") == "sound" and release in one["parts"][0] for one in reports)
+
+
 def test_good_update_is_tried_by_one_node_while_the_next_waits(cluster: Cluster) -> None:
     release, first = cluster.new_release(), cluster.nodes["n1"]
     cluster.install("n1", toys.kernel(release))
@@ -26,7 +32,7 @@ def test_good_update_is_tried_by_one_node_while_the_next_waits(cluster: Cluster)
     cluster.wait("the trial runs", lambda: cluster.condition("n1") == ON_TRIAL)
     cluster.install("n2", toys.kernel(release))
     cluster.wait("n2 waits", lambda: waits_for_n1(cluster, "n2"))
-    cluster.wait("n1 is proven", lambda: cluster.said("n1").get("is") == "sound")
+    cluster.wait("n1 is proven", lambda: is_proven(cluster.said("n1"), release))
 
     assert cluster.booted["n1"] == [release]
     state = first.state()
