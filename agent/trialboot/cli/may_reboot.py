@@ -59,7 +59,7 @@ def _lacks_reservation(host: Host, state: dict[str, Any]) -> bool:
 
 
 def _reserve(host: Host, state: dict[str, Any]) -> dict[str, Any]:
-    """Have the node's turn reserved, and return the state after that: a no if it fails."""
+    """Reserve the node's turn, and return the state after that: a no if it fails."""
     try:
         store.save(host, REBOOT_INTENT, host.moment())
     except StoreError:

@@ -144,7 +144,7 @@ def _call(
 def _volunteer(
     result: LookResult, board: Board, this: ThisNode, wanted: Candidate, now: Timestamp
 ) -> LookResult:
-    """Let one worker of each cohort report that it could go first, so the control plane waits."""
+    """Report one worker of each cohort as able to go first, so the control plane waits."""
     entry, node = result.entry, this.node
     if _call_in(entry):
         return result
@@ -176,7 +176,7 @@ def remember(
 
 
 def _since(claim: Claim, said: Entry, written: Sequence[Entry]) -> Entry:
-    """Let a success that was never written count from its permission: nobody waits for it."""
+    """Date a success that was never written from its permission: nobody waits for it."""
     is_new = said.said is Said.SOUND and said not in written
     return replace(said, at=claim.at, soaking=False) if is_new else said
 

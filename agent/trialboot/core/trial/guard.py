@@ -109,7 +109,7 @@ def not_raised(trial: Trial, event: KeepFailed) -> Decision:
 
 
 def without_blessing(trial: Trial, at: Timestamp, why: str) -> Trial:
-    """Let the previous known-good, which runs and is the default, stay. Nothing has failed."""
+    """Keep the previous known-good, which runs and is the default. Nothing has failed."""
     words = f"the boot set that runs is the known-good again; the change needs a new trial: {why}"
     trial = replace(trial, known_good=trial.previous, previous=None, probation=None)
     return with_story(trial, at, words)

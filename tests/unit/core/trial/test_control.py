@@ -100,7 +100,7 @@ def test_a_later_sound_verdict_does_not_blame_the_change(
     assert node.trial.condemned[-1].control is control
 
 
-def test_a_node_that_is_repaired_tells_the_cluster_that_the_change_is_not_proven() -> None:
+def test_repaired_node_reports_the_change_as_unproven() -> None:
     message = play(*BROKEN_ON_BOTH, SOUND).desired.message
     assert message == f"back on 6.1-good; the change is not proven: {SAME}: no card"
 

@@ -76,7 +76,7 @@ def test_before_the_first_known_good_a_changed_boot_would_be_no_trial(
     assert bool(found) is speaks
 
 
-def test_provisional_known_good_is_safe_to_leave_only_for_a_trial() -> None:
+def test_provisional_known_good_allows_a_reboot_only_for_a_trial() -> None:
     outlook = replace(OUTLOOK, provisional="it has never booted")
     no_way_back = "a reboot would be no trial, and has no way back: it has never booted"
     assert reasons(PINNED, outlook, armed=True) == (no_way_back,)
