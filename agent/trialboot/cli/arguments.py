@@ -3,7 +3,7 @@
 Times are written as 2d, 1h30m, 90s, or as a date with a time.
 """
 
-from argparse import ArgumentParser, ArgumentTypeError
+from argparse import SUPPRESS, ArgumentParser, ArgumentTypeError
 from collections.abc import Callable
 from datetime import datetime, timedelta
 from typing import Any, Final, TypeAlias
@@ -36,6 +36,7 @@ def one_of(*options: Option) -> Option:
 
 
 JSON: Final = flag("--json", "JSON, with a format number", dest="as_json")
+VERBOSE: Final = flag("--verbose", "show all details", default=SUPPRESS)
 YES: Final = flag("--yes", "do not ask")
 REASON: Final = option("reason", nargs="+", metavar="REASON", help="recorded for other operators")
 """Several words, which become one text."""

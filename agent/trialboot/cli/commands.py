@@ -16,6 +16,7 @@ from trialboot import __version__
 from trialboot.cli.arguments import (
     JSON,
     REASON,
+    VERBOSE,
     YES,
     Option,
     end,
@@ -103,6 +104,7 @@ COMMANDS: Final = (
         "arming.doctor",
         "what this host can survive, and what to do",
         JSON,
+        VERBOSE,
         flag(
             "--exit-code", "exit with 1 if no change would be tried here, 2 if that is not known"
         ),

@@ -10,11 +10,11 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final, TextIO
 
 from trialboot.core.errors import HostError
-from trialboot.core.plaintext import as_json, one_line, with_plain_quotes
+from trialboot.core.plaintext import as_json, one_line
 from trialboot.core.regex import regex
 from trialboot.host.output import write
+from trialboot.report.layout import Block, Style, render, style_of
 from trialboot.report.statefile import FORMAT
-from trialboot.report.wrapping import WIDTH, wrapped
 
 _FOR_ROOT: Final = regex(
     r"(?<=[«(])(?=trialboot (?:allow|arm|bless|contract|disarm|drill|go-alone|history|hold|"
@@ -31,6 +31,11 @@ _BAD: Final = regex(
 )
 """Matches the start of a line that reports something bad or blocking."""
 _RED: Final = "\x1b[31m\\g<0>\x1b[m"
+
+
+def print_screen(blocks: Sequence[Block]) -> None:
+    """Print a screen of `report.layout`."""
+    write(sys.stdout, "".join(f"{line}\n" for line in render(blocks, style_for(sys.stdout))))
 
 
 def print_lines(lines: Sequence[str]) -> None:
@@ -53,26 +58,28 @@ def log(text: str) -> None:
     _write(sys.stderr, [text])
 
 
+def style_for(stream: TextIO) -> Style:
+    """Return the style of a stream, which adds sudo to commands unless the reader is root."""
+    style = style_of(stream)
+    if os.geteuid() == 0:
+        return style
+    return style._replace(edit=lambda text: _FOR_ROOT.sub("sudo ", text))
+
+
 def _write(stream: TextIO, lines: Sequence[str]) -> None:
-    lines = [*map(one_line, lines)]
-    if os.geteuid() != 0:
-        lines = [_FOR_ROOT.sub("sudo ", line) for line in lines]
+    style = style_for(stream)
     if stream.isatty():
-        lines = [*map(with_plain_quotes, wrapped(lines, width_of(stream)))]
-        # NO_COLOR turns colors off (no-color.org).
-        if os.environ.get("TERM", "") not in {"", "dumb"} and not os.environ.get("NO_COLOR"):
-            lines = [_BAD.sub(_RED, line) for line in lines]
+        lines = [part for line in lines for part in render([line], style) or [""]]
+    else:
+        lines = [style.edit(one_line(line)) for line in lines]
+    if style.color:
+        lines = [_BAD.sub(_RED, line) for line in lines]
     write(stream, "".join(f"{line}\n" for line in lines))
 
 
 def width_of(stream: TextIO) -> int:
     """Return the columns of a terminal; `sys.maxsize` for any other stream."""
-    if not stream.isatty():
-        return sys.maxsize
-    try:
-        return os.get_terminal_size(stream.fileno()).columns or WIDTH
-    except OSError:  # the terminal does not report its size
-        return WIDTH
+    return style_of(stream).width
 
 
 def confirm(*, yes: bool) -> None:

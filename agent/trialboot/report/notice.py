@@ -13,7 +13,7 @@ from trialboot.report.following import (
     waits_for_fleet,
     waits_for_one_shot,
 )
-from trialboot.report.wrapping import WIDTH, fill
+from trialboot.report.layout import WIDTH, fill
 
 MAX_NOTICE: Final = 4
 """The maximum number of lines. The scripts that print the notice stop after one more."""

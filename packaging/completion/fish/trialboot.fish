@@ -55,6 +55,7 @@ complete -c trialboot -n '__fish_seen_subcommand_from fleet' -l help -d 'show th
 complete -c trialboot -n '__fish_seen_subcommand_from fleet' -l json -d 'JSON, with a format number'
 complete -c trialboot -n '__fish_seen_subcommand_from doctor' -l help -d 'show this help message and exit'
 complete -c trialboot -n '__fish_seen_subcommand_from doctor' -l json -d 'JSON, with a format number'
+complete -c trialboot -n '__fish_seen_subcommand_from doctor' -l verbose -d 'show all details'
 complete -c trialboot -n '__fish_seen_subcommand_from doctor' -l exit-code -d 'exit with 1 if no change would be tried here, 2 if that is not known'
 complete -c trialboot -n '__fish_seen_subcommand_from doctor' -l set -x -a 'panic watchdog watchdog-in-initrd' -d 'write this setting to a drop-in'
 complete -c trialboot -n '__fish_seen_subcommand_from doctor' -l unset -x -a 'panic watchdog watchdog-in-initrd' -d 'remove that drop-in'

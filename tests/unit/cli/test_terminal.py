@@ -14,7 +14,7 @@ import pytest
 
 from tests.unit.screens.reader import Terminal, as_nobody
 from trialboot.cli.terminal import log, print_lines
-from trialboot.report.wrapping import fill, wrapped
+from trialboot.report.layout import fill
 
 LONG: Final = (
     "  - this node keeps what it had promised; if it does not, see «trialboot why --json»"
@@ -52,14 +52,14 @@ def test_a_pipe_gets_whole_lines() -> None:
 
 
 def test_a_command_is_never_broken_and_a_name_that_is_too_long_stays_whole() -> None:
-    assert wrapped(["see «trialboot why»", "x" * 30], 12) == ["see", "  «trialboot why»", "x" * 30]
-    assert wrapped(["from a → b"], 8) == ["from a", "  → b"]
+    assert fill(f"see «trialboot why» {'x' * 30}", 12) == ["see", "«trialboot why»", "x" * 30]
+    assert fill("from a → b", 8) == ["from a", "→ b"]
 
 
 def test_a_fingerprint_in_a_path_is_cut_so_that_a_shell_still_finds_it() -> None:
     path = f"/boot/trialboot/{'0123456789ab' * 5}0123/vmlinuz"
-    assert wrapped([f"{path} is gone"], 120) == [f"{path} is gone"]
-    assert wrapped([f"{path} is gone"], 60) == ["/boot/trialboot/0123456789ab*/vmlinuz is gone"]
+    assert fill(f"{path} is gone", 120) == [f"{path} is gone"]
+    assert fill(f"{path} is gone", 60) == ["/boot/trialboot/0123456789ab*/vmlinuz is gone"]
 
 
 def test_a_text_can_be_cut_after_some_lines() -> None:

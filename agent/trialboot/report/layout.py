@@ -1,0 +1,241 @@
+"""Lays out a screen: a headline, aligned rows, and a command to type.
+
+A screen is a list of blocks, and `render` turns it into lines:
+
+    Headline(Tone.BAD, "FAILING", "trial of 7.2.13")      FAILING: trial of 7.2.13
+    ""
+    Table([("links", bad("fail"), "eth0 is down"),          links  fail  eth0 is down
+           ("dns", good("pass"))])                          dns    pass
+    ""
+    Command("trialboot why")                              Run: trialboot why
+
+Color only repeats what a word says. All text is sanitized here, so callers pass it as it is.
+Text in «these quotes» is never broken, and is printed in plain quotes.
+
+The kubectl plugin contains this module, so it imports only the standard library, `core.plaintext`
+and `core.regex`. The library rich would do the same, but importing its console and table takes
+46 ms (rich 15.0), and `trialboot status` takes 65 ms in all.
+"""
+
+import os
+import sys
+import textwrap
+from collections.abc import Callable, Iterable, Sequence
+from enum import Enum
+from typing import Final, NamedTuple, TextIO, TypeAlias
+
+from trialboot.core.plaintext import one_line, with_plain_quotes
+from trialboot.core.regex import regex
+
+WIDTH: Final = 80
+"""The width of the console, and of a terminal that does not report its own."""
+_GAP: Final = "  "
+_NARROWEST: Final = 24
+"""A last cell with less room than this moves below its row, unless it fits."""
+_UNBREAKABLE: Final = regex(r"«[^»]*»|→ ")
+"""Text that is never broken: a command, so that it can be copied, and an arrow with its target."""
+_FINGERPRINT_IN_PATH: Final = regex(r"(?<=/)([0-9a-f]{12})[0-9a-f]{52}(?=/)")
+"""A boot set's fingerprint in a path, which is shortened to a glob: its first digits and `*`."""
+_NO_BREAK_SPACE: Final = "\N{NO-BREAK SPACE}"
+
+
+class Tone(Enum):
+    """What a word means for the reader. The value is its SGR parameter."""
+
+    PLAIN = ""
+    GOOD = "32"
+    WARNING = "33"
+    BAD = "31"
+    STRONG = "1"
+    FAINT = "2"
+
+
+class Toned(NamedTuple):
+    """A word in color, and the plain text that directly follows it."""
+
+    tone: Tone
+    word: str
+    rest: str = ""
+
+
+Cell: TypeAlias = str | Toned
+
+
+class Headline(NamedTuple):
+    """The first line of a screen: a state word in color, and what it is about."""
+
+    tone: Tone
+    state: str
+    text: str = ""
+
+
+class Table(NamedTuple):
+    """Rows with aligned columns; labels and values are a table without a header.
+
+    The last cell of a row may run past the later columns, and is wrapped. With `most`, it is cut
+    after that many lines.
+    """
+
+    rows: Sequence[Sequence[Cell]]
+    header: Sequence[str] = ()
+    indent: int = 2
+    most: int = 0
+
+
+class Command(NamedTuple):
+    """A command to type. It is never broken or quoted."""
+
+    command: str
+    label: str = "Run:"
+
+
+Block: TypeAlias = Headline | Table | Command | Cell
+"""A cell on its own is a paragraph, which keeps its margin. An empty one is a blank line."""
+
+
+class Style(NamedTuple):
+    """What the reader's terminal can show. The default suits a pipe: whole lines, no color."""
+
+    width: int = sys.maxsize
+    color: bool = False
+    edit: Callable[[str], str] = str
+    """Applied to each text before it is wrapped. A `Command` is passed in «these quotes»."""
+
+
+def good(word: str, rest: str = "") -> Toned:
+    """Return a word in green: all is well."""
+    return Toned(Tone.GOOD, word, rest)
+
+
+def warning(word: str, rest: str = "") -> Toned:
+    """Return a word in yellow: it is waiting, not known, or worth a look."""
+    return Toned(Tone.WARNING, word, rest)
+
+
+def bad(word: str, rest: str = "") -> Toned:
+    """Return a word in red: it has failed, or needs a person."""
+    return Toned(Tone.BAD, word, rest)
+
+
+def faint(text: str) -> Toned:
+    """Return a text that the reader may skip."""
+    return Toned(Tone.FAINT, text)
+
+
+def style_of(stream: TextIO) -> Style:
+    """Return the style for a stream. NO_COLOR (no-color.org) and TERM=dumb turn color off."""
+    if not stream.isatty():
+        return Style()
+    try:
+        width = os.get_terminal_size(stream.fileno()).columns or WIDTH
+    except OSError:  # the terminal does not report its size
+        width = WIDTH
+    plain = os.environ.get("TERM", "") in {"", "dumb"} or os.environ.get("NO_COLOR")
+    return Style(width, color=not plain)
+
+
+def render(blocks: Iterable[Block], style: Style) -> list[str]:
+    """Return the lines of a screen, without blank lines at its ends or next to each other."""
+    lines: list[str] = []
+    for block in blocks:
+        for line in _block_lines(block, style):
+            if line or (lines and lines[-1]):
+                lines.append(line)
+    return lines if lines and lines[-1] else lines[:-1]
+
+
+def _block_lines(block: Block, style: Style) -> list[str]:
+    if isinstance(block, Table):
+        return _table_lines(block, style)
+    if isinstance(block, Command):
+        return _command_lines(block, style)
+    if isinstance(block, Headline):
+        cell = _clean(Toned(block.tone, block.state, block.text and f": {block.text}"), style)
+        return _cell_lines(cell, style, "", _GAP, bold=True)
+    cell = _clean(block, style)
+    word = cell.word.lstrip()
+    margin = cell.word.removesuffix(word)
+    return _cell_lines(cell._replace(word=word), style, margin, margin + _GAP)
+
+
+def _command_lines(block: Command, style: Style) -> list[str]:
+    label, command = one_line(block.label), style.edit(f"«{one_line(block.command)}»")[1:-1]
+    shown = _paint(command, Tone.STRONG.value, style)
+    if len(label) + len(command) < style.width:
+        return [f"{label} {shown}".lstrip()]
+    return [*fill(label, style.width), f"{_GAP}{shown}"]
+
+
+def _table_lines(table: Table, style: Style) -> list[str]:
+    header = [[Toned(Tone.STRONG, name) for name in table.header]] if table.header else []
+    rows = [[_clean(cell, style) for cell in row] for row in (*header, *table.rows) if row]
+    widths = [
+        max(_length(row[column]) for row in rows if column < len(row) - 1)
+        for column in range(max(map(len, rows), default=0) - 1)
+    ]
+    return [line for row in rows for line in _row_lines(row, widths, table, style)]
+
+
+def _row_lines(row: list[Toned], widths: list[int], table: Table, style: Style) -> list[str]:
+    *cells, last = row
+    start = " " * table.indent
+    margin = start
+    for cell, width in zip(cells, widths, strict=False):
+        text = _paint(cell.word, cell.tone.value, style) + cell.rest
+        start += with_plain_quotes(text) + " " * (width - _length(cell)) + _GAP
+        margin += " " * width + _GAP
+    if cells and style.width - len(margin) < min(_NARROWEST, _length(last)):
+        below = " " * table.indent + _GAP
+        return [start.rstrip(), *_cell_lines(last, style, below, below, most=table.most)]
+    first, *others = _cell_lines(last, style, margin, margin, most=table.most)
+    return [(start + first[len(margin) :]).rstrip(), *others]
+
+
+def _cell_lines(
+    cell: Toned, style: Style, first: str, others: str, *, most: int = 0, bold: bool = False
+) -> list[str]:
+    """Wrap a cell, and color its word on as many lines as the word takes."""
+    code = ";".join(filter(None, [Tone.STRONG.value * bold, cell.tone.value]))
+    left = len(cell.word)
+    lines = []
+    for line in fill(cell.word + cell.rest, style.width, first=first, others=others, most=most):
+        text = line.lstrip()
+        word, rest = text[:left], text[left:]
+        left = max(0, left - len(text) - 1)
+        margin = line.removesuffix(text)
+        lines.append(with_plain_quotes(margin + _paint(word, code, style) + rest))
+    return lines or [""]
+
+
+def _clean(cell: Cell, style: Style) -> Toned:
+    tone, word, rest = Toned(Tone.PLAIN, cell) if isinstance(cell, str) else cell
+    return Toned(tone, style.edit(one_line(word)), style.edit(one_line(rest)))
+
+
+def _length(cell: Toned) -> int:
+    return len(cell.word) + len(cell.rest)
+
+
+def _paint(text: str, code: str, style: Style) -> str:
+    return f"\x1b[{code}m{text}\x1b[m" if style.color and code and text else text
+
+
+def fill(text: str, width: int, *, first: str = "", others: str = "", most: int = 0) -> list[str]:
+    """Wrap a text between words, with these margins; with `most`, cut it after that many lines.
+
+    A name that is longer than a line, such as a path, stays whole.
+    """
+    if len(first + text) <= width:
+        return [first + text] if text else []
+    short = _FINGERPRINT_IN_PATH.sub(r"\1*", text)
+    lines = textwrap.wrap(
+        _UNBREAKABLE.sub(lambda found: found[0].replace(" ", _NO_BREAK_SPACE), short),
+        max(width, len(first) + 2, len(others) + 2),  # room for the placeholder
+        initial_indent=first,
+        subsequent_indent=others,
+        break_long_words=False,
+        break_on_hyphens=False,
+        max_lines=most or None,
+        placeholder=" …",
+    )
+    return [line.replace(_NO_BREAK_SPACE, " ") for line in lines]

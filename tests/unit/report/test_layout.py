@@ -1,0 +1,99 @@
+"""Tests the layout of screens: alignment, wrapping, color and untrusted text."""
+
+import re
+
+import pytest
+
+from trialboot.report.layout import (
+    Block,
+    Command,
+    Headline,
+    Style,
+    Table,
+    Tone,
+    bad,
+    good,
+    render,
+)
+
+SCREEN: list[Block] = [
+    Headline(Tone.BAD, "FAILING", "trial of 7.2.13"),
+    "",
+    Table(
+        [
+            ("links", bad("fail"), "link eth0 is down, and so is its bond"),
+            ("dns", good("pass")),
+            ("units", "a short row runs past the later columns"),
+        ]
+    ),
+    "",
+    Command("trialboot roll-back REASON"),
+]
+
+
+def test_pipe_gets_whole_aligned_lines_without_color() -> None:
+    assert render(SCREEN, Style()) == [
+        "FAILING: trial of 7.2.13",
+        "",
+        "  links  fail  link eth0 is down, and so is its bond",
+        "  dns    pass",
+        "  units  a short row runs past the later columns",
+        "",
+        "Run: trialboot roll-back REASON",
+    ]
+
+
+def test_last_cell_wraps_within_its_column() -> None:
+    assert render(SCREEN, Style(40))[2:4] == [
+        "  links  fail  link eth0 is down, and so",
+        "               is its bond",
+    ]
+
+
+def test_narrow_terminal_moves_last_cell_and_command_to_their_own_lines() -> None:
+    lines = render(SCREEN, Style(30))
+    assert lines[2:5] == ["  links  fail", "    link eth0 is down, and so", "    is its bond"]
+    assert lines[-2:] == ["Run:", "  trialboot roll-back REASON"]
+
+
+@pytest.mark.parametrize("width", [1, 10, 30, 40, 80])
+def test_color_changes_no_text(width: int) -> None:
+    colored = render(SCREEN, Style(width, color=True))
+    assert colored[0].startswith("\x1b[1;31mFAILING\x1b[m")
+    assert [re.sub(r"\x1b\[[\d;]*m", "", line) for line in colored] == render(SCREEN, Style(width))
+
+
+def test_header_is_aligned_with_its_columns() -> None:
+    table = Table([("worker-1", "6.1"), ("w2", "7.2")], header=("NODE", "KERNEL"), indent=0)
+    assert render([table], Style()) == ["NODE      KERNEL", "worker-1  6.1", "w2        7.2"]
+
+
+def test_long_cell_is_cut_after_most_lines() -> None:
+    table = Table([("why", "word " * 30)], most=1)
+    assert render([table], Style(40)) == ["  why  word word word word word word …"]
+
+
+def test_blank_lines_of_empty_sections_are_dropped() -> None:
+    assert render(["", "a", "", Table([]), "", "b", ""], Style()) == ["a", "", "b"]
+
+
+def test_untrusted_text_is_escaped_in_every_block() -> None:
+    text = "a\x1b[2J\nb"
+    screen: list[Block] = [
+        Headline(Tone.PLAIN, text, text),
+        Table([(text, bad(text, text), text)], header=[text]),
+        Command(text, text),
+        text,
+    ]
+    lines = render(screen, Style())
+    assert len(lines) == 5
+    assert all(line.isprintable() and "a\\x1b[2J b" in line for line in lines)
+
+
+def test_edit_sees_commands_in_quotes_before_they_are_wrapped() -> None:
+    style = Style(24, edit=lambda text: text.replace("«", "«sudo "))
+    assert render(["then type «trialboot arm»", Command("trialboot arm")], style) == [
+        "then type",
+        "  'sudo trialboot arm'",
+        "Run: sudo trialboot arm",
+    ]
