@@ -1,4 +1,8 @@
-"""Finds the package run that installed a boot set, how to undo it, and what else came with it."""
+"""Finds the package run that installed a boot set, what to do about it, and what else it changed.
+
+No advised command may stop kernel updates, because the fix comes as a kernel update too. So a
+kernel's metapackage is never removed or held. tests/system/test_undo_advice.py runs the commands.
+"""
 
 import re
 from collections.abc import Sequence
@@ -11,9 +15,14 @@ from trialboot.core.packages.transaction import Journal, Transaction
 from trialboot.core.regex import regex
 from trialboot.core.timestamp import Timestamp
 
-_KERNELS: Final = ("linux-image-", "proxmox-kernel-", "pve-kernel-")
-"""Name prefixes of dpkg's kernel packages. The package of one kernel has the release in its name;
-others, such as linux-image-amd64, always depend on the newest kernel."""
+_KERNEL_PART: Final = regex(
+    r"linux-(image|modules|binary|base)\b.*|(proxmox|pve)-kernel-\d.*|kernel([-\d].*)?"
+)
+"""The boot packages that are released with each kernel, metapackages included."""
+_METAPACKAGE: Final = regex(
+    r"linux-image-(?!unsigned-\d|uc-\d|.*-(dbg|dbgsym|template)$)[a-z].*"
+    r"|(proxmox|pve)-kernel-\d+\.\d+"
+)
 _RPM_ARCHITECTURES: Final = frozenset({"aarch64", "i686", "noarch", "x86_64"})
 """Architecture names that rpm uses and dpkg does not."""
 _WITH_KERNEL: Final = regex(r"linux-(headers|kbuild|tools|libc-dev|generic|virtual).*|kernel-.*")
@@ -25,6 +34,7 @@ _NODE_PACKAGES: Final = regex(
     re.IGNORECASE,
 )
 """Packages that a node's network, containers and volumes depend on. They are listed first."""
+_WAIT: Final = "nothing: the next kernel is tried when it is installed"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -32,9 +42,11 @@ class Brought:
     """The run of a package manager that brought a boot set."""
 
     run: Transaction
-    undo: str
-    """The command that undoes the run."""
-    hold: str
+    advice: str = _WAIT
+    """What to do. It begins with «nothing» if the next update is enough."""
+    undo: str = ""
+    """The command that undoes the update; empty if that would stop kernel updates."""
+    hold: str = ""
     """The command that prevents the update from being installed again; empty if there is none."""
 
 
@@ -43,7 +55,8 @@ def brought_by(
 ) -> Brought | None:
     """Return the last run before `until` that changed what boots; None if none is known.
 
-    With a new kernel it is the run that installed the kernel, regardless of later runs.
+    With a new kernel it is the run that installed the kernel, regardless of later runs. A
+    kernel that was built by hand has none.
     """
     runs = [
         (run, rows)
@@ -55,9 +68,12 @@ def brought_by(
     if new_kernel:
         for run, rows in runs:
             if kernels := [row for row in rows if row.after and _is_kernel(row, release)]:
-                return _brought(run, kernels, rows)
+                return _for_kernel(run, kernels, release)
     run, rows = runs[0]
-    return _brought(run, rows, rows)
+    parts = [row for row in rows if _KERNEL_PART.fullmatch(row.name)]
+    if parts and all(row.before and row.after for row in parts):
+        return Brought(run=run)  # replaced in place: a rebuild, or a board's only kernel package
+    return None if new_kernel else _for_others(run, rows)
 
 
 def others_changed(
@@ -74,32 +90,54 @@ def others_changed(
     return tuple(sorted(others, key=lambda row: not _NODE_PACKAGES.match(row.name)))
 
 
+def is_metapackage(name: str) -> bool:
+    """Return whether a dpkg package follows the newest kernel, as linux-image-amd64 does."""
+    return bool(_METAPACKAGE.fullmatch(name))
+
+
+def _changes(run: Transaction) -> tuple[PackageChange, ...]:
+    return run.changes if isinstance(run.changes, tuple) else ()
+
+
 def _boot_changes(run: Transaction) -> list[PackageChange]:
-    changes = run.changes if isinstance(run.changes, tuple) else ()
-    return [row for row in changes if touches_boot((row.name,))]
+    return [row for row in _changes(run) if touches_boot((row.name,))]
 
 
 def _is_kernel(row: PackageChange, release: str) -> bool:
+    if not _KERNEL_PART.fullmatch(row.name):
+        return False
     if row.architecture in _RPM_ARCHITECTURES:
-        return row.name.startswith("kernel") and f"{row.after}.{row.architecture}" == release
-    return row.name.startswith(_KERNELS) and release in row.name
+        # The version may have an epoch, and the release a variant: 1:6.12.0-55, ….aarch64+64k.
+        return f"{row.after.rpartition(':')[2]}.{row.architecture}" == release.partition("+")[0]
+    return release in row.name
 
 
-def _brought(
-    run: Transaction, rows: Sequence[PackageChange], all_rows: Sequence[PackageChange]
-) -> Brought:
+def _for_kernel(run: Transaction, kernels: Sequence[PackageChange], release: str) -> Brought:
+    """Return the advice for a new kernel, which `kernels` have installed."""
+    if kernels[0].architecture in _RPM_ARCHITECTURES:
+        # `before` is the oldest kernel, which installonly_limit has removed: it stays removed.
+        return Brought(run=run, undo=_remove_by_dnf(kernels))
+    changes = _changes(run)
+    if any(row.after and is_metapackage(row.name) for row in changes):
+        return Brought(run=run)
+    # It may sort above all later kernels. Unlike apt, dpkg never removes more than it is told.
+    undo = f"dpkg --remove {' '.join(r.name for r in changes if r.after and release in r.name)}"
+    advice = f"«{undo}» removes this kernel, which came without a metapackage"
+    return Brought(run=run, advice=advice, undo=undo)
+
+
+def _for_others(run: Transaction, rows: Sequence[PackageChange]) -> Brought:
+    """Return the advice for firmware, microcode and the like, which later kernels boot with."""
+    if any(_KERNEL_PART.fullmatch(row.name) for row in rows):
+        # A kernel of the same run may need the new versions, and would be removed without them.
+        return Brought(run=run, advice="update or remove what failed")
     if rows[0].architecture in _RPM_ARCHITECTURES:
-        return _by_dnf(run, rows)
-    # A new kernel is pulled in by a metapackage that depends on the newest one.
-    followers = [name for name in _upgraded(all_rows) if name.startswith(_KERNELS)]
-    names = followers or _upgraded(rows)
-    hold = f"apt-mark hold {' '.join(names)}" if names else ""
-    return Brought(run=run, undo=_undo_by_apt(rows), hold=hold)
-
-
-def _upgraded(rows: Sequence[PackageChange]) -> list[str]:
-    """Return the packages installed both before and after: a removed one cannot be held."""
-    return [row.name for row in rows if row.before and row.after]
+        undo, hold = _undo_by_dnf(rows), ""
+    else:
+        upgraded = " ".join(row.name for row in rows if row.before and row.after)
+        undo, hold = _undo_by_apt(rows), upgraded and f"apt-mark hold {upgraded}"
+    advice = f"«{undo}» undoes the update, or wait for a newer one"
+    return Brought(run=run, advice=advice, undo=undo, hold=hold)
 
 
 def _undo_by_apt(rows: Sequence[PackageChange]) -> str:
@@ -110,11 +148,11 @@ def _undo_by_apt(rows: Sequence[PackageChange]) -> str:
     return f"apt-get install --allow-downgrades {' '.join([*old, *(f'{name}-' for name in new)])}"
 
 
-def _by_dnf(run: Transaction, rows: Sequence[PackageChange]) -> Brought:
+def _undo_by_dnf(rows: Sequence[PackageChange]) -> str:
+    # «install» also downgrades, and unlike «downgrade» it restores a removed package.
     old = " ".join(f"{row.name}-{row.before}" for row in rows if row.before)
-    new = " ".join(f"{row.name}-{row.after}" for row in rows if row.after)
-    return Brought(
-        run=run,
-        undo=f"dnf downgrade {old}" if old else f"dnf remove {new}",
-        hold=f"dnf versionlock exclude {new}" if new else "",
-    )
+    return f"dnf install {old}" if old else _remove_by_dnf(rows)
+
+
+def _remove_by_dnf(rows: Sequence[PackageChange]) -> str:
+    return f"dnf remove {' '.join(f'{row.name}-{row.after}' for row in rows)}"
