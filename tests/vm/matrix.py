@@ -149,6 +149,7 @@ class _Play:
             node.fail(f"kernels started: {seen.starts}")
         if fault.default_lost:  # the daemon puts it back at a look
             node.wait_until(lambda: node.grubenv().get("saved_entry") == KNOWN_GOOD, 120)
+        stories.end_probation(node)
         loaderfiles.assert_default_is_whole(node, self._last)
         pending = loaderfiles.pending(node)
         assert seen.phase == "armed" or not pending, f"pending: {pending}"

@@ -27,8 +27,6 @@ STATE = "/run/trialboot/state.json"
 OWNERSHIP = "trialboot.io/cordoned"
 KNOWN_GOOD = "trialboot-known-good"
 CONFIGURATION = "/etc/trialboot/trialboot.toml"
-NO_PROBATION = "/etc/trialboot/trialboot.d/no-probation.toml"
-"""Stories of trials check the boot loader as it is after the probation; one story deletes this."""
 
 # Short times: the guest is emulated, but a healthy one needs no more than this to settle.
 CONFIG = """\
@@ -263,9 +261,6 @@ class Node(Machine):
     def arm(self, package: Path) -> None:
         """Install the package, and have it learn what runs."""
         self.install_trialboot(package)
-        if "probation_days" in self.read(CONFIGURATION):  # older releases refuse the key
-            self.exec(f"mkdir -p {Path(NO_PROBATION).parent}")
-            self.write(NO_PROBATION, "[boot]\nprobation_days = 0\n")
         self.write(CONFIGURATION, CONFIG)
         self.exec("systemctl restart trialbootd.service")
 

@@ -98,7 +98,23 @@ def reboot_into_trial(node: Node, release: str = "") -> str:
 
 
 def wait_blessed(node: Node, release: str = "") -> None:
-    """Wait until a candidate, 7.x unless another is named, is the known-good."""
+    """Wait until a candidate, 7.x unless another is named, is the known-good and the default."""
+    wait_accepted(node, release)
+    end_probation(node)
+
+
+def end_probation(node: Node) -> None:
+    """End a probation as an administrator does, so that the known-good becomes the default."""
+    if not node.state().get("probation"):
+        return
+    node.write("/etc/trialboot/trialboot.d/no-probation.toml", "boot.probation_days = 0\n")
+    node.exec("systemctl reload trialbootd.service")
+    node.wait_state("the probation is over", lambda s: not s["probation"] and not s["trouble"])
+    node.say("the probation is ended")
+
+
+def wait_accepted(node: Node, release: str = "") -> None:
+    """Wait until a candidate, 7.x unless another is named, is the known-good on probation."""
     wanted = release or node.newer
     node.wait_state(
         f"{wanted} is blessed, pinned, and the cluster knows",

@@ -101,6 +101,7 @@ def test_a_bad_update_never_takes_a_second_node(nodes: tuple[Node, Node]) -> Non
         _wait_said(node, "sound")
         node.say(f"{node.name} has proven the newer package")
     for node in nodes:
+        stories.end_probation(node)
         loaderfiles.assert_default_is_whole(node, good)
         assert not loaderfiles.pending(node)
     assert not second.events("TrialFailed")

@@ -10,7 +10,7 @@ import pytest
 from tests.vm import loaderfiles, stories
 from tests.vm.image import Image
 from tests.vm.machine import Hardware
-from tests.vm.node import NO_PROBATION, Node, Say, steady_disk
+from tests.vm.node import Node, Say, steady_disk
 
 pytestmark = [pytest.mark.vm, pytest.mark.long]
 
@@ -29,11 +29,10 @@ def test_blessed_kernel_survives_power_cut_and_is_rolled_back_after_two_panics(
 ) -> None:
     node = server
     node.exec("systemctl unmask systemd-pstore.service && systemctl enable systemd-pstore.service")
-    node.exec(f"rm {NO_PROBATION} && systemctl restart trialbootd.service")
     stories.repair_cni(node)
     stories.upgrade(node)
     stories.reboot_into_trial(node)
-    stories.wait_blessed(node)
+    stories.wait_accepted(node)
     _wait_guarded(node, abrupt_ends=0)
     assert "pstore (efi" in node.trialboot("doctor", check=False)
 
