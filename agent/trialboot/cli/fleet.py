@@ -2,7 +2,7 @@
 
 from contextlib import suppress
 
-from trialboot.cli.looking import with_any_fleet
+from trialboot.cli.looking import look_at_board
 from trialboot.cli.terminal import print_json, print_lines
 from trialboot.config import read_config
 from trialboot.core.errors import ConfigError
@@ -12,8 +12,14 @@ from trialboot.report.fleetscreen import fleet_lines
 
 
 def fleet(host: Host, *, as_json: bool) -> int:
-    """Print the fleet's last answer. For root, the daemon reads the board again if it is old."""
-    state = with_any_fleet(host, lambda: statefile.read_state(host))
+    """Print the fleet's last answer. For root, the daemon reads the board first."""
+    server, uses_board = "", True
+    with suppress(ConfigError):
+        config = read_config(host)
+        server, uses_board = config.fleet.lock, config.node.enabled and not config.fleet.lock
+    if uses_board:
+        look_at_board(host)
+    state = statefile.read_state(host)
     answer = state.get("fleet")  # an older version's state file has none
     if as_json:
         keys = ("phase", "known_good", "candidate")
@@ -21,10 +27,7 @@ def fleet(host: Host, *, as_json: bool) -> int:
         summary = {key: state[key] for key in keys}
         print_json({**summary, "held_back": held_back, "fleet": answer})
         return 0
-    lines, server = statefile.age_lines(host, state), ""
-    if not answer:
-        with suppress(ConfigError):
-            server = read_config(host).fleet.lock
+    lines = statefile.age_lines(host, state)
     if server:
         lines.append(f"Each reboot that could try a change asks the FleetLock server {server}.")
     else:

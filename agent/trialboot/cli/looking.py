@@ -1,6 +1,7 @@
 """Reads the state, and first asks the daemon to refresh the parts that are too old."""
 
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
@@ -9,7 +10,7 @@ from trialboot.cli.terminal import log
 from trialboot.core.errors import TrialbootError
 from trialboot.core.timestamp import Timestamp, seconds_since
 from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
-from trialboot.core.words import Phase
+from trialboot.core.words import Answer, Phase
 from trialboot.host.door import Host
 from trialboot.report import statefile
 from trialboot.report.absence import is_daemon_away
@@ -18,10 +19,11 @@ FRESH: Final = 60.0
 """Seconds for which a poll of the cluster is not repeated."""
 PATIENCE: Final = 5.0
 """Seconds to wait for such a poll: the API server may be unreachable."""
+BOARD_PATIENCE: Final = 10.0
+"""The same, for a command whose subject is the board."""
 SNAPSHOT_PATIENCE: Final = 60.0
 """Seconds to wait for a snapshot. It takes a few, and more on a busy host."""
 _PAUSE: Final = 0.1
-_LONG_AGO: Final = Timestamp("1970-01-01T00:00:00Z")
 
 
 def read_seen_state(host: Host) -> dict[str, Any]:
@@ -41,9 +43,27 @@ def with_fleet(host: Host, read: Callable[[], dict[str, Any]]) -> dict[str, Any]
     return _read_after_poll(host, "LookAtBoard", read, _fleet_asked_at)
 
 
-def with_any_fleet(host: Host, read: Callable[[], dict[str, Any]]) -> dict[str, Any]:
-    """Return the state with the fleet's current answer, even if nothing waits."""
-    return _read_after_poll(host, "LookAtBoard", read, _board_read_at)
+def look_at_board(host: Host) -> None:
+    """Make the daemon read the rollout board now, even if it has seen none, and wait for that.
+
+    It never raises. Without root, a daemon or an answer in time, the records stay as they were.
+    """
+    began = host.moment()
+    with suppress(TrialbootError):
+        call_daemon(host, "LookAtBoard")
+        until = host.monotonic() + BOARD_PATIENCE
+        while not _has_read_board(host, began) and host.monotonic() < until:
+            host.sleep(_PAUSE)
+
+
+def _has_read_board(host: Host, since: Timestamp) -> bool:
+    """Return whether the board was read at or after a time, and the state file has the result."""
+    if fleet := statefile.read_state(host).get("fleet"):
+        return bool((fleet["at"] or "") >= since)
+    from trialboot.nextboot.fleetmemory import read_answer  # noqa: PLC0415  it slows `status`
+
+    asked = read_answer(host)
+    return asked is not None and asked.at >= since and asked.permission.answer is Answer.OFF
 
 
 def _read_after_poll(
@@ -76,12 +96,6 @@ def _fleet_asked_at(state: Mapping[str, Any]) -> Timestamp | None:
     fleet = state.get("fleet")
     waits = fleet and (state["phase"] == Phase.ARMED or fleet.get("return_waits"))
     return fleet["at"] if fleet and waits else None
-
-
-def _board_read_at(state: Mapping[str, Any]) -> Timestamp | None:
-    """Return when the board was read; None on a node that has none."""
-    fleet = state.get("fleet")
-    return (fleet["at"] or _LONG_AGO) if fleet else None
 
 
 def _node_seen_at(state: Mapping[str, Any]) -> Timestamp | None:

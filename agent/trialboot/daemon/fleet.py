@@ -15,7 +15,6 @@ from trialboot.core.fleet.armed import armed, why_no_permission
 from trialboot.core.fleet.board import Asked
 from trialboot.core.fleet.looktimes import RARELY, SOON, Remembered, until_look, until_slot_is_back
 from trialboot.core.fleet.recall import why_no_way_back
-from trialboot.core.timestamp import seconds_since
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision, needs_no_permission
 from trialboot.daemon.jobs import Tools
@@ -64,13 +63,8 @@ class FleetLooks:
         self._set_timer()
 
     def start(self) -> None:
-        """Start the worker, if it has anything to do by now.
-
-        The operator may be asking, so it always has while a candidate waits, and otherwise if the
-        last answer is older than `FIRST_PAUSE`.
-        """
-        waits = self.is_member and armed(self._present()[0].trial) is not None
-        if not waits and not self._is_answer_old() and self._until_next() != 0:
+        """Start the worker, because a poll is due or the operator asks for one."""
+        if not self._can_poll() and self._until_next() != 0:
             self._set_timer()
             return
         self._not_before = self._host.monotonic() + (
@@ -95,11 +89,12 @@ class FleetLooks:
         self._set_timer()
         self._publisher.write()
 
-    def _is_answer_old(self) -> bool:
-        if not self.is_member or self._present()[0].trial.boot != self._boot:
-            return False
-        asked = self.asked
-        return asked is None or seconds_since(asked.at, self._host.moment()) >= FIRST_PAUSE
+    def _can_poll(self) -> bool:
+        """Return whether a poll that is not due is of use. It may find a board that is new."""
+        trial = self._present()[0].trial
+        if self.is_member:  # its entry depends on what runs
+            return trial.boot == self._boot or armed(trial) is not None
+        return self._config.node.enabled and not self._config.fleet.lock
 
     @property
     def _config(self) -> Config:

@@ -117,16 +117,21 @@ def test_what_is_armed_is_asked_for_at_once_and_then_every_ten_minutes(desk: Fle
     assert len(desk.later(10 * HOUR)) == 10
 
 
-def test_who_asks_whether_it_may_be_tried_gets_an_answer_of_now(desk: FleetDesk) -> None:
+@pytest.mark.parametrize("seen", [True, False], ids=["member", "no board so far"])
+def test_each_request_of_the_operator_reads_the_board(desk: FleetDesk, *, seen: bool) -> None:
+    desk.seen = seen
     desk.later(DAY)
-    desk.loop.set_timer("fleet", 0)  # as LookAtBoard does
-    assert desk.later(20) == [10]
+    for _ in range(2):
+        desk.loop.set_timer("fleet", 0)  # as LookAtBoard does
+        assert desk.later(20) == [10]
+
+
+def test_request_before_the_first_snapshot_leaves_the_entry_alone(desk: FleetDesk) -> None:
+    desk.remembers(Membership(seen=True))
+    desk.decision = Decision(trial=replace(trials.STEADY, boot=trials.LATER))
+    desk.later(20)
     desk.loop.set_timer("fleet", 0)
     assert desk.later(20) == []
-    desk.arms()
-    desk.later(100)
-    desk.loop.set_timer("fleet", 0)
-    assert desk.later(20) == [10]
 
 
 def test_where_no_board_is_nobody_is_asked_again(desk: FleetDesk) -> None:
