@@ -23,9 +23,12 @@ from trialboot.core.verify.facts import CniConfiguration
 from trialboot.host.door import Host
 from trialboot.host.reading import printable, read_whole
 
+_K3S: Final = "/var/lib/rancher/k3s/agent/etc/cni/net.d"
+_K3S_RUNTIME: Final = "/var/lib/rancher/k3s/agent/etc/containerd/config.toml"
+"""k3s writes this file at each start, and names its own folder there only if it runs flannel."""
 _FOLDERS: Final = (
     # On a distribution that has its own folder, /etc/cni/net.d is only used by podman, if at all.
-    "/var/lib/rancher/k3s/agent/etc/cni/net.d",
+    _K3S,
     "/var/snap/microk8s/current/args/cni-network",
     "/etc/kubernetes/cni/net.d",
     "/etc/cni/net.d",
@@ -46,7 +49,8 @@ def read_configuration(host: Host) -> CniConfiguration | Unknown | None:
 
     An invalid file is Unknown, unless the runtime skips it and a later file is valid.
     """
-    configurations = (_read_folder(host, folder) for folder in _FOLDERS)
+    folders = (folder for folder in _FOLDERS if folder != _K3S or _may_k3s_use_its_folder(host))
+    configurations = (_read_folder(host, folder) for folder in folders)
     return next(filter(None, configurations), None)
 
 
@@ -86,6 +90,14 @@ def _delegates_in(plugin: Mapping[str, Any]) -> Iterator[str]:
         with suppress(KeyError, TypeError):
             chain = [delegate] if "type" in delegate else delegate["plugins"]
             yield from [_plugin_type(one) for one in chain]
+
+
+def _may_k3s_use_its_folder(host: Host) -> bool:
+    """Return False if k3s has left its folder for another CNI; flannel's file stays behind."""
+    try:
+        return b"/agent/etc/cni/net.d" in read_whole(host.path(_K3S_RUNTIME), _MAX_BYTES)
+    except OSError:
+        return True
 
 
 def _read_folder(host: Host, folder: str) -> CniConfiguration | Unknown | None:

@@ -60,6 +60,18 @@ def test_the_folder_of_a_distribution_comes_first(tmp_path: Path, folder: str) -
     assert read(tmp_path).path == f"{folder}/10-flannel.conflist"
 
 
+@pytest.mark.parametrize(
+    ("settings", "used"), [(f'conf_dir = "{K3S}"\n', K3S), ("version = 3\n", FOLDER)]
+)
+def test_k3s_folder_counts_only_while_its_containerd_uses_it(
+    tmp_path: Path, settings: str, used: str
+) -> None:
+    write(tmp_path, "/var/lib/rancher/k3s/agent/etc/containerd/config.toml", settings)
+    for folder in (K3S, FOLDER):
+        write(tmp_path, f"{folder}/10-first.conf", SINGLE)
+    assert read(tmp_path).path == f"{used}/10-first.conf"
+
+
 def test_an_empty_folder_of_a_distribution_is_passed_over(tmp_path: Path) -> None:
     (tmp_path / K3S.lstrip("/")).mkdir(parents=True)
     write(tmp_path, f"{FOLDER}/05-cilium.conf", SINGLE)
