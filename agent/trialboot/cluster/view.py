@@ -12,6 +12,7 @@ from typing import Final
 from trialboot.cluster.api import Api, Body, check_answer, table_of, tables_of
 from trialboot.core.errors import ClusterError
 from trialboot.core.plaintext import one_line
+from trialboot.core.regex import regex
 from trialboot.core.sha256 import sha256
 from trialboot.core.timestamp import parse_time
 from trialboot.core.verify.clusterview import Backend, ClusterView, NodePod, PodContainer, Service
@@ -30,6 +31,7 @@ _CONTROL_PLANE: Final = frozenset(
 )
 _STORAGE: Final = frozenset({"persistentVolumeClaim", "ephemeral", "csi", "nfs", "iscsi", "fc"})
 """The sources of volumes that need a driver or a server."""
+_GATE: Final = regex(r"\btrialboot\W+(?:kured|may-reboot)\b")
 _DNS_PORT: Final = 53
 _MULTIPLES: Final = {
     "": 1,
@@ -156,6 +158,7 @@ def _pod(pod: Body, node: str) -> NodePod:
     declared = (*tables_of(spec.get("initContainers")), *tables_of(spec.get("containers")))
     revision = repr((template, [container.get("image") for container in declared]))
     init = tables_of(status.get("initContainerStatuses"))
+    gates = [one.get("name") for one in tables_of(spec.get("initContainers")) if _is_gate(one)]
     return NodePod(
         uid=_text(static or metadata.get("uid")),
         name=_text(f"{metadata.get('namespace')}/{metadata.get('name')}"),
@@ -164,7 +167,10 @@ def _pod(pod: Body, node: str) -> NodePod:
         is_ready=_condition(status, "Ready").get("status") == "True",
         in_host_network=spec.get("hostNetwork") is True,
         containers=(
-            *(_container(one, is_lasting=False) for one in init),
+            *(
+                replace(_container(one, is_lasting=False), is_gate=one.get("name") in gates)
+                for one in init
+            ),
             *(
                 _container(one, is_lasting=True)
                 for one in tables_of(status.get("containerStatuses"))
@@ -174,6 +180,11 @@ def _pod(pod: Body, node: str) -> NodePod:
         has_volumes=any(_STORAGE.intersection(one) for one in tables_of(spec.get("volumes"))),
         bound_at=parse_time(str(status.get("startTime"))),
     )
+
+
+def _is_gate(container: Body) -> bool:
+    """Return whether a container's command waits for trialboot, directly or in a shell."""
+    return bool(_GATE.search(f"{container.get('command')} {container.get('args')}"))
 
 
 def _application(metadata: Body) -> str:

@@ -130,6 +130,21 @@ def test_only_pods_that_are_meant_to_run_count(one: Body, counts: bool) -> None:
     assert (parsed(one) is not None) is counts
 
 
+@pytest.mark.parametrize(
+    ("words", "is_gate"),
+    [
+        ({"command": ["nsenter", "--", "trialboot", "kured", "wait"]}, True),
+        ({"command": ["sh", "-c"], "args": ["until trialboot may-reboot; do :; done"]}, True),
+        ({"command": ["sh", "-c", "trialboot status"]}, False),
+        ({"command": 7}, False),
+    ],
+)
+def test_an_init_container_that_waits_for_trialboot_is_a_gate(words: Body, is_gate: bool) -> None:
+    spec = {"initContainers": [{"name": "other"}, {"name": "first", **words}]}
+    found = parsed(pod(spec=spec, initContainerStatuses=[{"name": "other"}, {"name": "first"}]))
+    assert [one.is_gate for one in found.containers] == [False, is_gate]
+
+
 def test_a_container_in_back_off_has_the_message_of_its_last_run() -> None:
     done = {"name": "init", "state": {"terminated": {"exitCode": 0, "reason": "Completed"}}}
     crashed = {

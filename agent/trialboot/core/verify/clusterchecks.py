@@ -167,6 +167,8 @@ def _workloads(
             up.append(promised.name)
             if all(map(is_young, healthy)) and is_named(promised, strict):
                 young.append(f"{promised.name} has just started")
+        elif any(map(_waits_for_trial, pods)):
+            excused.append(f"{promised.name} waits for the end of the trial")
         elif (excuse := excuse_for(promised, pods, view)) and not is_named(promised, pinned):
             excused.append(f"{promised.name} {excuse}")
         else:
@@ -185,6 +187,11 @@ def _workloads(
         may_recover=bool(young) and not failed,
         clear=tuple(one.subject for one in failed if _is_refused(one.subject, contract, view)),
     )
+
+
+def _waits_for_trial(pod: NodePod) -> bool:
+    """Return whether a pod cannot be ready before the verdict, so that waiting would deadlock."""
+    return any(one.is_gate and one.age is not None for one in pod.containers)
 
 
 def excuse_for(promised: Workload, pods: Sequence[NodePod], view: ClusterView) -> str:

@@ -34,6 +34,8 @@ class PodContainer:
     """The runtime's id of its last run; empty if it has had none."""
     is_lasting: bool = True
     """False for an init container, which may end."""
+    is_gate: bool = False
+    """An init container that keeps its pod from starting until the trial has ended, as kured's."""
     trouble: str = ""
     """The kubelet's reason why it does not run, such as `CrashLoopBackOff`."""
     last_end: str = ""

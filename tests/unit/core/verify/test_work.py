@@ -50,6 +50,12 @@ def joined(first: NodePod, second: NodePod) -> NodePod:
     return replace(first, containers=(*first.containers, sidecar))
 
 
+def behind_init(waiting: NodePod, *, age: float | None = 20, is_gate: bool = True) -> NodePod:
+    """Return a pod whose init container has run for so long."""
+    init = PodContainer(name="trial", is_lasting=False, is_gate=is_gate, age=age)
+    return replace(waiting, is_ready=False, containers=(init, PodContainer(name="main")))
+
+
 def elsewhere(shows: Node, *reasons: str, **more: object) -> Story:
     return worse(node(), shows, *reasons, elsewhere=True, **more)
 
@@ -87,6 +93,17 @@ STORIES: dict[str, Story] = {
     "the operator has turned the API server off": same(node(), node(None)),
     # --- DaemonSets and static pods
     "a pod runs and is not ready": elsewhere(with_pods(unready(CSI), ETCD, APP), CSI_UNREADY),
+    "a pod waits for the end of the trial": same(
+        node(),
+        with_pods(behind_init(CSI), ETCD, APP),
+        notes=("daemonset ns/csi waits for the end of the trial",),
+    ),
+    "the init container that would wait for the trial does not run": elsewhere(
+        with_pods(behind_init(CSI, age=None), ETCD, APP), CSI_UNREADY
+    ),
+    "another init container does not end": elsewhere(
+        with_pods(behind_init(CSI, is_gate=False), ETCD, APP), CSI_UNREADY
+    ),
     "a static pod crashes": elsewhere(
         with_pods(CSI, down(ETCD, "CrashLoopBackOff", last_end="Error")),
         "static ns/etcd is not ready, it was before: container main: CrashLoopBackOff",
