@@ -1,0 +1,39 @@
+"""Removes the cordon that kured set for its reboot, which kured would do 30 to 90 seconds later.
+
+kured removes a cordon only if it has set it. The Node's field managers show the same: cordoning a
+node that is cordoned already sends no request, and so changes no manager.
+"""
+
+from typing import Final
+
+from trialboot.cluster.api import MERGE, Api, Body, table_of, tables_of
+from trialboot.core.timestamp import Timestamp, parse_time, seconds_since
+
+_MANAGER: Final = "kured"
+MAX_AGE_SECONDS: Final = 3600.0
+"""An older cordon may have outlived kured's lock. Somebody may rely on it, so kured decides."""
+
+
+def uncordon(api: Api, name: str) -> bool:
+    """Remove kured's recent cordon, and return whether there was one. Raises `ClusterError`."""
+    path = f"/api/v1/nodes/{name}"
+    node = api.get(path)
+    if not has_recent_cordon(node, api.moment()):
+        return False
+    version = table_of(node.get("metadata")).get("resourceVersion")
+    patch: Body = {"metadata": {"resourceVersion": version}, "spec": {"unschedulable": None}}
+    api.patch(path, patch, MERGE)
+    return True
+
+
+def has_recent_cordon(node: Body, now: Timestamp) -> bool:
+    """Return whether kured alone has cordoned a Node, and not long ago."""
+    managers = [
+        entry
+        for entry in tables_of(table_of(node.get("metadata")).get("managedFields"))
+        if "f:unschedulable" in table_of(table_of(entry.get("fieldsV1")).get("f:spec"))
+    ]
+    if [entry.get("manager") for entry in managers] != [_MANAGER]:
+        return False
+    since = parse_time(str(managers[0].get("time")))
+    return bool(since) and seconds_since(since, now) <= MAX_AGE_SECONDS

@@ -1,0 +1,134 @@
+"""`trialboot kured wait --uncordon` removes kured's cordon after a trial, and no other cordon."""
+
+import json
+from typing import Any
+
+import pytest
+
+from tests.fakes.apiserver import ApiServer
+from tests.fakes.folder import folder_host, write
+from trialboot.cli.kured import kured
+from trialboot.cluster.kured import has_recent_cordon
+from trialboot.config import PATH
+from trialboot.core.errors import HostError
+from trialboot.core.timestamp import Timestamp
+from trialboot.host.door import Host
+
+NOW = Timestamp("2026-01-01T12:00:00Z")
+
+
+def state(phase: str, outcome: str = "", *against: str, cordon: bool = False) -> dict[str, Any]:
+    return {
+        "phase": phase,
+        "verdict": {"outcome": outcome} if outcome else None,
+        "may_reboot": {"answer": not against, "reasons": list(against)},
+        "cluster": {"cordon_wished": cordon},
+        "next": None,
+    }
+
+
+AWAY = None
+TRIAL = state("trial", "", "on trial")
+FAILED = state("condemned", "", "the trial failed")
+PROVEN = state("steady", "sound")
+
+
+def wait(host: Host, *answers: dict[str, Any] | None, uncordon: bool = True) -> list[str]:
+    """Run the command against a daemon with these answers; return the methods that it called."""
+    left, called = list(answers), []
+
+    def call(*words: str) -> str:
+        called.append(words[3])
+        answer = left.pop(0) if words[3] == "Status" else {}
+        if answer is AWAY:
+            raise HostError("the daemon does not run")
+        return json.dumps(answer)
+
+    patient = folder_host(host.root, call=call)
+    assert kured(patient, step="wait", uncordon=uncordon) == 0
+    assert left == []
+    return called
+
+
+def cordon(server: ApiServer, manager: str = "kured") -> None:
+    server.cordon_as(manager)
+    server.nodes["node-a"]["metadata"]["managedFields"][0]["time"] = NOW
+
+
+def is_cordoned(server: ApiServer) -> bool:
+    return bool(server.nodes["node-a"]["spec"].get("unschedulable"))
+
+
+@pytest.mark.parametrize(
+    "answers", [(AWAY, TRIAL, TRIAL, PROVEN), (FAILED, state("recovered", "sound"))]
+)
+def test_a_proven_node_is_uncordoned(host, server, answers, capsys) -> None:
+    cordon(server)
+    assert wait(host, *answers)[-1] == "LookAtNode"
+    assert not is_cordoned(server)
+    assert capsys.readouterr().err.count("waiting: on trial") <= 1
+
+
+@pytest.mark.parametrize(
+    "answers",
+    [
+        pytest.param((AWAY, PROVEN), id="this boot was no trial"),
+        pytest.param((FAILED, state("recovered", "worse")), id="a fault lies elsewhere"),
+        pytest.param((TRIAL, state("steady")), id="there is no verdict"),
+        pytest.param((TRIAL, state("steady", "sound", cordon=True)), id="a cordon is desired"),
+    ],
+)
+def test_any_other_node_is_left_to_kured(host, server, answers) -> None:
+    cordon(server)
+    wait(host, *answers)
+    assert is_cordoned(server)
+
+
+def test_nothing_is_sent_without_the_option(host, server) -> None:
+    cordon(server)
+    wait(host, TRIAL, PROVEN, uncordon=False)
+    assert server.log == []
+
+
+def test_nothing_is_sent_if_the_node_is_not_enabled(host, server) -> None:
+    write(host.root, PATH, "node.enabled = false\n")
+    cordon(server)
+    wait(host, TRIAL, PROVEN)
+    assert server.log == []
+
+
+def test_the_cordon_of_a_person_stays(host, server) -> None:
+    cordon(server, "kubectl-cordon")
+    server.cordon_as("kured")
+    wait(host, TRIAL, PROVEN)
+    assert is_cordoned(server)
+
+
+def test_kured_starts_although_the_api_server_fails(host, server, capsys) -> None:
+    cordon(server)
+    server.fail_next(500, path="nodes")
+    wait(host, TRIAL, PROVEN)
+    assert is_cordoned(server)
+    assert "left to kured" in capsys.readouterr().err
+
+
+def test_a_node_that_waits_for_its_turn_to_go_back_starts_kured(host) -> None:
+    waits = {**state("steady", "sound", "n1 goes back"), "fleet": {"return_waits": "n1 goes back"}}
+    assert wait(host, waits) == ["Status"]
+
+
+@pytest.mark.parametrize(
+    ("managers", "time", "is_recent"),
+    [
+        (["kured"], "2026-01-01T11:00:00Z", True),
+        (["kured"], "2026-01-01T10:59:59Z", False),
+        (["kured"], None, False),
+        (["kured", "flux"], NOW, False),
+        ([], NOW, False),
+    ],
+)
+def test_only_a_recent_cordon_of_kured_alone_counts(managers, time, is_recent) -> None:
+    owned = {"f:spec": {"f:unschedulable": {}}}
+    entries = [{"manager": name, "time": time, "fieldsV1": owned} for name in managers]
+    other = {"manager": "kubelet", "time": NOW, "fieldsV1": {"f:status": {}}}
+    assert has_recent_cordon({"metadata": {"managedFields": [other, *entries]}}, NOW) is is_recent
