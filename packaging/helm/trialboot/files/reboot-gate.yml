@@ -1,0 +1,1 @@
+../../../prometheus/reboot-gate.yml

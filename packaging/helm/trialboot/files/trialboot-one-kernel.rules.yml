@@ -1,0 +1,1 @@
+../../../prometheus/trialboot-one-kernel.rules.yml

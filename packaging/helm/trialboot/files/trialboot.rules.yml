@@ -1,0 +1,1 @@
+../../../prometheus/trialboot.rules.yml

@@ -1,0 +1,33 @@
+# The settings of the rollout board. A setting that is null is left as it is on the board.
+# A pause (gate) and a recall are not values, so that no upgrade or rollback undoes them.
+board:
+  # How long a node runs a change in service before others may follow. The nodes' default is 30m.
+  soak: null
+  # How many failures stop a change that 16 nodes have proven. The nodes' default is 1.
+  failures: null
+  # Names or patterns of the nodes that try a change first: [worker-1, canary-*]
+  first: null
+
+monitoring:
+  # operator:  a PrometheusRule and a ScrapeConfig, for the Prometheus Operator
+  # configmap: the ConfigMap trialboot-prometheus, with prometheus.yml and the rule files
+  # auto:      operator if the cluster knows both kinds, otherwise configmap
+  # none:      neither
+  prometheus: auto
+  # Where these objects and the dashboard go. Empty means trialboot-system.
+  namespace: ""
+  # The labels by which your Prometheus selects rules and scrape configurations.
+  labels: {}
+  # The port of trialboot-metrics.socket on the nodes, and the time between two scrapes.
+  port: 9477
+  interval: 30s
+  # Alerts that pause kured while a node or a DaemonSet is down. They need kube-state-metrics.
+  rebootGate: true
+  # An alert for a cluster whose nodes all run the same kernel.
+  oneKernel: false
+
+dashboard:
+  enabled: true
+  # The labels by which Grafana's sidecar finds dashboards.
+  labels:
+    grafana_dashboard: "1"
