@@ -1,82 +1,19 @@
 """The examples for Ansible, run by ansible-core itself."""
 
-import json
-import os
-import shlex
 import shutil
-import subprocess
-import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
 from tests.fakes.folder import write
+from tests.system.ansible import CONNECTION, EXAMPLES, FENCE, connect, play, run
 from tests.system.clusternode import Node, furnished, running
 from tests.system.conftest import PACKAGE, Lend
 from tests.system.switch import Switch
-from tests.vm.image import cache
 
 pytestmark = pytest.mark.long
-
-EXAMPLES = Path(__file__).parents[2] / "packaging/examples/ansible"
-TOOLS = ("ansible-core==2.19.15", "ansible-lint==26.11.0")
-FENCE = ("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")
-"""Mounts and processes of its own: no reboot could leave them."""
-# Ansible's own connection to this machine, under another name: its reboot refuses «local».
-CONNECTION = """\
-DOCUMENTATION = '''
-name: test
-short_description: local, for a node of a test
-options: {}
-extends_documentation_fragment: [connection_pipelining]
-'''
-import shlex, subprocess
-from pathlib import Path
-from ansible.plugins.connection.local import Connection as Local
-
-class Connection(Local):
-    transport = "test"
-"""
-
-
-def tools() -> Path:
-    """Give the folder of Ansible's programs, in an environment of their own that is made once."""
-    folder = cache() / f"ansible-{'-'.join(tool.partition('==')[2] for tool in TOOLS)}"
-    if not (folder / "complete").exists():
-        subprocess.run([sys.executable, "-m", "venv", "--clear", folder], check=True)
-        subprocess.run([folder / "bin/pip", "install", "--quiet", *TOOLS], check=True)
-        (folder / "complete").touch()
-    return folder / "bin"
-
-
-def run(folder: Path, *words: str | Path) -> subprocess.CompletedProcess[str]:
-    """Run a command in a folder whose `bin` comes first, with no settings of this machine."""
-    environment = {
-        "PATH": f"{folder}/bin:{tools()}:{os.environ['PATH']}",
-        "HOME": str(folder),
-        "LANG": "C.UTF-8",
-        "ANSIBLE_CONNECTION_PLUGINS": str(folder / "connections"),
-        "ANSIBLE_PYTHON_INTERPRETER": sys.executable,
-        "ANSIBLE_NOCOLOR": "1",
-    }
-    return subprocess.run(
-        words,
-        env=environment,
-        cwd=folder,
-        capture_output=True,
-        text=True,
-        check=False,
-        timeout=300,
-    )
-
-
-def play(nodes: Iterable[str], example: str, **variables: object) -> list[str | Path]:
-    """Give the words that play an example on nodes."""
-    every = {"ansible_connection": "test", "ansible_become": False, "nodes": "all", **variables}
-    inventory = ("--inventory", f"{','.join(nodes)},", "--extra-vars", json.dumps(every))
-    return ["ansible-playbook", *inventory, EXAMPLES / example]
 
 
 @pytest.mark.parametrize("example", ["install.yml", "upgrade.yml"])
@@ -207,19 +144,6 @@ def test_a_play_goes_on_only_while_nodes_prove_themselves(upgrade, nodes, code, 
 # --- an installation, on nodes with a systemd ---------------------------------------------------
 
 NODES = ("n1", "n2")
-# A file has the words that enter the node's container.
-IN_CONTAINER = """
-    def _words(self):
-        return Path("WORDS", self._play_context.remote_addr).read_text()
-
-    def exec_command(self, cmd, in_data=None, sudoable=True):
-        inside = f"{self._words()} sh -c {shlex.quote(cmd)}"
-        return super().exec_command(inside, in_data, sudoable)
-
-    def put_file(self, in_path, out_path):
-        write = f"{self._words()} sh -c 'cat >$0' {shlex.quote(out_path)}"
-        subprocess.run(write, shell=True, check=True, stdin=open(in_path, "rb"))
-"""
 SETTINGS = """\
 [verify]
 minimum_settle_seconds = 2
@@ -244,10 +168,7 @@ def nodes(bare: Lend, tmp_path: Path) -> Iterator[list[Node]]:
 
 
 def test_nodes_are_installed_set_up_and_armed(nodes: list[Node], tmp_path: Path) -> None:
-    for node in nodes:
-        write(tmp_path, f"enter/{node.name}", shlex.join(node.machine.words(())))
-    connection = (CONNECTION + IN_CONTAINER).replace("WORDS", f"{tmp_path}/enter")
-    write(tmp_path, "connections/test.py", connection)
+    connect(tmp_path, nodes)
     shutil.copy(nodes[0].place / PACKAGE[1:], tmp_path / "trialboot.deb")
     words = play(
         NODES,
