@@ -280,7 +280,14 @@ def test_a_file_that_is_too_large_for_a_kubeconfig_is_not_parsed(host: Host) -> 
     [
         ("a: [", "not YAML"),
         ("just words", "not a table"),
-        ("", "not a table"),
+        ("", "the kubeconfig is empty$"),
+        ("# nothing yet\n", "the kubeconfig is empty$"),
+        ("kind: Config\nusers:\n\t- name: a\n", "line 3 has a tab; write plain spaces$"),
+        ("kind: Config\r\nusers:\r\n\t- name: a\r\n", "line 3 has a tab"),
+        ("apiVersion: v1\nkind:\xa0Config\nusers: []\n", "line 2 has a no-break space"),
+        ("apiVersion:\xa0v1\nkind: Config\n", "line 1 has a no-break space"),
+        ("kind: Config\n  users: []\n", "line 2, column 8: mapping values are not allowed"),
+        ("kind: \0", "not YAML: unacceptable character"),
         ("kind: Config", "no current-context"),
         ("current-context: x", "no context named 'x'"),
         ("{current-context: x, contexts: [{name: x, context: [1]}]}", "context x is not a table"),
@@ -291,9 +298,10 @@ def test_a_broken_kubeconfig_is_refused(text: str, told: str) -> None:
         parse_kubeconfig(text, BASE)
 
 
-def test_a_fault_in_yaml_does_not_print_the_key() -> None:
+@pytest.mark.parametrize("value", ["SECRET\n\t: : bad", "SECRET: x", "!SECRET x", "*SECRET"])
+def test_a_fault_in_yaml_does_not_print_the_key(value: str) -> None:
     with pytest.raises(ClusterError) as caught:
-        parse_kubeconfig("client-key-data: SECRET\n\t: : bad", BASE)
+        parse_kubeconfig(f"client-key-data: {value}", BASE)
     assert "SECRET" not in str(caught.value)
 
 
