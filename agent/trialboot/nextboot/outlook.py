@@ -19,7 +19,7 @@ from trialboot.core.loaders.menu import (
     wanted_entry,
 )
 from trialboot.core.nextboot.bootprograms import BootPrograms
-from trialboot.core.nextboot.change import Change
+from trialboot.core.nextboot.change import Change, shortened
 from trialboot.core.nextboot.compare import changes, objections
 from trialboot.core.nextboot.sentence import NOTHING_SEEN, sentence
 from trialboot.core.nextboot.snapshot import (
@@ -118,7 +118,7 @@ def read_outlook(
         next_entry=try_read(lambda: known(next_entry(known(context.menu))).entry.id),
         once_pending=waiting is not None
         or (isinstance(context.menu, Menu) and has_once(context.menu)),
-        changes=rows,
+        changes=rows if isinstance(rows, Unknown) else shortened(rows),
         sentence=text,
         protection=protection,
         controlled=not isinstance(context.menu, Menu) or is_controlled(context.menu),

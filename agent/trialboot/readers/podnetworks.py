@@ -1,7 +1,7 @@
 """Reads the pods of this node, and how each is connected, without entering any of them.
 
 /proc/PID/net shows a process's network namespace to every user (proc_pid_net(5)).
-Only this module imports pyroute2, which lists the links of the host.
+Only this module imports pyroute2, which decodes the links of the host.
 """
 
 import re
@@ -21,7 +21,7 @@ from trialboot.core.regex import regex
 from trialboot.core.verify.cni import NODE_DEVICES, pod_class
 from trialboot.core.verify.proof import Means, Way
 from trialboot.host.door import Host
-from trialboot.host.netlink import ask, exchange, parse_attributes, unpack
+from trialboot.host.netlink import ask, dump_links, exchange, parse_attributes, unpack
 from trialboot.host.netns import Namespace, namespace_of, own_inode
 
 Message: TypeAlias = Any
@@ -37,7 +37,7 @@ also match the pods of a nested node.
 _MAX_NAMESPACES: Final = 512
 _MAX_PROCESSES: Final = 16  # per namespace, whose names are read
 _HOLDER: Final = "pause"
-_TRIES: Final = 5  # attempts to list the links: the kernel may change them meanwhile
+_HEADER: Final = struct.Struct("=I12x")  # struct nlmsghdr, with only its length
 _GET_NSID: Final = 90  # RTM_GETNSID, linux/net_namespace.h
 _NSID, _OF_PID = 1, 2  # NETNSA_NSID, NETNSA_PID
 _REJECT: Final = 0x200  # RTF_REJECT
@@ -69,7 +69,7 @@ class Pod:
 def read_pods(host: Host) -> tuple[Pod, ...] | Unknown:
     """Read the pods; a CNI's own endpoint comes first, because no network policy applies to it."""
     try:
-        ends = parse_host_ends(_links())
+        ends = parse_host_ends(_links(host))
         namespaces = _read_namespaces(host) if ends else {}
         readings = (_read_pod(host, processes, ends) for processes in namespaces.values())
         pods = [pod for pod in islice(readings, _MAX_NAMESPACES) if pod]
@@ -150,20 +150,20 @@ def _routes(table: str) -> Iterator[tuple[str, IPv4Network, IPv4Address]]:
             yield link, IPv4Network(f"{first}/{bits}"), hop
 
 
-def _links(tries: int = _TRIES) -> Sequence[Message]:
-    """Return the links of the host. Raises `OSError`."""
+def _links(host: Host) -> Iterator[Message]:
+    """Yield the links of the host. Raises `OSError`.
+
+    They are decoded one at a time: pyroute2's own list takes 28 kB for each link.
+    """
     with warnings.catch_warnings():
         # The pyroute2 of Ubuntu 22.04 uses deprecated Python features.
         warnings.simplefilter("ignore", DeprecationWarning)
-        from pyroute2 import IPRoute, NetlinkError  # noqa: PLC0415  25 MB and 400 ms
+        from pyroute2.netlink.rtnl.ifinfmsg import ifinfmsg  # noqa: PLC0415  25 MB and 400 ms
 
-    try:
-        with IPRoute() as netlink:
-            return tuple(netlink.get_links())
-    except (NetlinkError, OSError) as error:
-        if tries == 1:
-            raise OSError(getattr(error, "code", 0), str(error), "netlink") from error
-    return _links(tries - 1)
+    for body in dump_links(exchange, host.sleep):
+        link = ifinfmsg(_HEADER.pack(_HEADER.size + len(body)) + body)
+        link.decode()
+        yield link
 
 
 def _read_namespaces(host: Host) -> dict[int, list[Namespace]]:

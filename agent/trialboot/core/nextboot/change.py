@@ -1,8 +1,14 @@
 """Defines a change of the next boot."""
 
+from collections import Counter
+from typing import Final
+
 from trialboot.core.dataclass import dataclass
 from trialboot.core.language import Word
 from trialboot.core.words import Area, Risk
+
+MAX_OF_A_KIND: Final = 5000
+"""The maximum number of stored changes of one kind and risk: the daemon holds them in memory."""
 
 
 class Kind(Word):
@@ -124,3 +130,19 @@ _AREAS = list(Area)
 def ordered(rows: tuple[Change, ...]) -> tuple[Change, ...]:
     """Return changes by risk, the most dangerous first, then by area."""
     return tuple(sorted(rows, key=lambda row: (_RISKS.index(row.risk), _AREAS.index(row.area))))
+
+
+def shortened(rows: tuple[Change, ...]) -> tuple[Change, ...]:
+    """Return the changes with one row for all that are beyond `MAX_OF_A_KIND`."""
+    seen: Counter[tuple[Kind, Risk]] = Counter()
+    kept = []
+    for row in rows:
+        seen[row.kind, row.risk] += 1
+        if seen[row.kind, row.risk] <= MAX_OF_A_KIND:
+            kept.append(row)
+    rest = (
+        change(kind, f"{number - MAX_OF_A_KIND} more", "as now", "changed", risk, "not listed")
+        for (kind, risk), number in seen.items()
+        if number > MAX_OF_A_KIND
+    )
+    return ordered((*kept, *rest)) if len(kept) < len(rows) else rows
