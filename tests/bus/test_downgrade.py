@@ -18,8 +18,12 @@ from tests.bus.conftest import AT, GOOD, NEW, Machine, judgement, outlook, wait_
 from tests.fakes.folder import folder_host
 from tests.vm.released import RELEASES, Release
 from trialboot.cli import commands as cli
+from trialboot.core.facts import BootId
+from trialboot.core.trial.history import End, PastBoot
 from trialboot.core.trial.values import Condemned, Decision, Hold, Trial
 from trialboot.core.words import Outcome, Phase
+from trialboot.report.historyfile import HISTORY, read_history
+from trialboot.writers import notices, store
 
 pytestmark = pytest.mark.bus
 
@@ -35,6 +39,9 @@ FAILED: Final = Trial(
     hold=Hold(at=AT, why="the freeze"),
 )
 """0.1.0 knows no hold."""
+BLESSED: Final = PastBoot(boot=BootId("earlier"), at=AT, release="6.1", end=End.BLESSED, away=90.0)
+"""0.2.0 knows no time out of service."""
+NOTIFIER: Final = "etc/trialboot/notify.d/10-mail"
 KEPT: Final = ("phase", "known_good", "pinned", "condemned", "hold")
 _SCRIPTS: Final = """
 import json
@@ -105,11 +112,21 @@ def _start(machine: Machine, older: Older) -> subprocess.Popen[str]:
     return daemon
 
 
+def _boots(machine: Machine) -> list[tuple[BootId, End]]:
+    history = read_history(machine.host)
+    assert isinstance(history, tuple)
+    return [(past.boot, past.end) for past in history]
+
+
 def test_a_downgrade_and_an_upgrade_find_the_decision_again(
     machine: Machine, older: Older, capsys: pytest.CaptureFixture[str]
 ) -> None:
     machine.remembers(Decision(trial=FAILED))
+    machine.write(NOTIFIER, "#!/bin/sh\n")
+    (machine.root / NOTIFIER).chmod(0o755)
+    store.save(machine.host, HISTORY, (BLESSED,))
     before = _lives(machine)
+    history = _boots(machine)
     assert _lives(machine, older)["version"] == older.version
     # Right after the upgrade, the older daemon's state file is still there.
     for command in ("status", "next", "why", "fleet"):
@@ -118,6 +135,9 @@ def test_a_downgrade_and_an_upgrade_find_the_decision_again(
     after = _lives(machine)
     assert {key: after[key] for key in KEPT} == {key: before[key] for key in KEPT}
     assert (after["report_only"], after["trouble"]) == ("", [])
+    assert _boots(machine) == history
+    assert not list(machine.root.glob(f"{HISTORY[1:]}.unreadable-*"))
+    assert not notices.is_any_waiting(machine.host), "nothing new has happened"
 
 
 def test_what_the_operator_has_decided_on_the_older_release_counts(

@@ -5,10 +5,11 @@ from datetime import timedelta
 from trialboot import __version__
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.timestamp import timestamp_of
-from trialboot.core.trial.history import RunningBoot, remember
+from trialboot.core.trial.history import History, PastBoot, RunningBoot, merged, remember
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Trial
 from trialboot.daemon import journal
+from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.report.historyfile import HISTORY, read_history
 from trialboot.writers import store
@@ -27,6 +28,7 @@ class Historian:
         self._boot = boot
         self._seen: tuple[Trial, Outlook | None, float | None] | None = None
         self._trouble = ""
+        self._is_restored = False
 
     def record(self, trial: Trial, outlook: Outlook | None) -> None:
         """Write the trial's current state. A failure is logged, once for each reason."""
@@ -50,6 +52,8 @@ class Historian:
             aside = store.set_aside(self._host, HISTORY)
             journal.log(f"a new history is begun: {history.why}; it was set aside as {aside}")
             history = ()
+        if not self._is_restored:
+            history, self._is_restored = self._restore(history), True
         if trial.boot != self._boot and all(past.boot != trial.boot for past in history):
             return  # an earlier boot's entry may be updated (a blessing ends late), not added
         started = self._host.now() - timedelta(seconds=self._host.uptime())
@@ -67,3 +71,13 @@ class Historian:
         updated = remember(history, trial, now)
         if updated != history:
             store.save(self._host, HISTORY, updated)
+
+    def _restore(self, history: History) -> History:
+        """Merge the files that an older release could not read into the history, and save it."""
+        for file in records.set_aside_files(self._host, HISTORY):
+            older = records.load_file(file, tuple[PastBoot, ...], file.name)
+            if isinstance(older, tuple):
+                history = merged(older, history)
+                store.save(self._host, HISTORY, history)
+                file.unlink()
+        return history

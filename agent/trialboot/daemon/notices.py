@@ -10,6 +10,7 @@ from typing import Final
 
 from trialboot.core.errors import StoreError, TrialbootError
 from trialboot.core.trial.notification import Delivery, Known, is_open
+from trialboot.core.trial.recalling import only_reports
 from trialboot.core.trial.values import Decision
 from trialboot.daemon.jobs import Tools
 from trialboot.readers.operatorprograms import read_notifiers
@@ -33,7 +34,12 @@ class Notices:
         self._host, self._loop, self._publisher, self._jobs = tools
         self._pause = FIRST_PAUSE
         known = store.load(self._host, KNOWN, Known)
-        self._known = known if isinstance(known, Known) else Known(trial=decision.trial)
+        # A record that is restored after a downgrade holds no new events.
+        if not isinstance(known, Known) or (
+            only_reports(known.trial) and decision.trial.known_good
+        ):
+            known = Known(trial=decision.trial)
+        self._known = known
 
     def learn(self, decision: Decision, damage: tuple[str, ...] | None) -> None:
         """Queue the events since the last call. Never raises, as it is not part of a trial.

@@ -113,6 +113,18 @@ def remember(history: History, trial: Trial, now: RunningBoot) -> History:
     return tuple(_with_changes(past, now.outlook) for past in history)[-MAX_BOOTS:]
 
 
+def merged(older: History, newer: History) -> History:
+    """Return a restored history, followed by the boots that only the newer one has."""
+    boots = {past.boot for past in older} - {NO_BOOT}
+    failures = {(past.fingerprint, past.condemned_at) for past in older if past.condemned_at}
+    added = (
+        past
+        for past in newer
+        if past.boot not in boots and (past.fingerprint, past.condemned_at) not in failures
+    )
+    return (*older, *added)[-MAX_BOOTS:]
+
+
 def last_sound_start(history: History, before: Timestamp) -> Timestamp:
     """Return when the last boot with a sound verdict before a time began; empty if not known."""
     starts = (

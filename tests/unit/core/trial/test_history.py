@@ -24,6 +24,7 @@ from trialboot.core.trial.history import (
     End,
     PastBoot,
     RunningBoot,
+    merged,
     remember,
 )
 from trialboot.core.trial.outlook import Outlook
@@ -255,3 +256,20 @@ def test_the_boot_after_a_drill_tells_how_it_has_ended() -> None:
     later = replace(drilled, boot=B, text="it does not")
     history = remember(history, replace(trial, boot=B, drilled=later), NOW)
     assert [past.drill for past in history] == ["it survives", "it does not"]
+
+
+def test_restored_history_is_followed_by_the_boots_that_it_lacks() -> None:
+    sound = PastBoot(boot=A, at=at(1), release="6.1", end=End.SOUND)
+    failed = replace(sound, boot=B, end=End.CONDEMNED, fingerprint="f", condemned_at=at(2))
+    never_up = replace(failed, boot=NO_BOOT, condemned_at=at(3))
+    older = (replace(sound, end=End.BLESSED), failed, never_up)
+    new = (replace(never_up, condemned_at=at(4)), replace(sound, boot=C))
+    assert merged(older, (sound, replace(failed, boot=NO_BOOT), *new)) == (*older, *new)
+
+
+def test_merged_history_keeps_its_newest_boots() -> None:
+    boots = tuple(
+        PastBoot(boot=BootId(f"boot-{number}"), at=at(0), release="6.1", end=End.SOUND)
+        for number in range(MAX_BOOTS + 1)
+    )
+    assert merged(boots[:-1], boots[-1:]) == boots[1:]
