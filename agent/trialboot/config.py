@@ -158,6 +158,14 @@ class Fleet:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class MayReboot:
+    """The section `may_reboot`: what the command of that name answers."""
+
+    without_change: bool = False
+    """Say yes if the known-good boots because the change is held or has failed, as 0.2.0 did."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Config:
     """The whole configuration."""
 
@@ -168,6 +176,7 @@ class Config:
     rehearsal: Rehearse = field(default_factory=Rehearse)
     node: Node = field(default_factory=Node)
     fleet: Fleet = field(default_factory=Fleet)
+    may_reboot: MayReboot = field(default_factory=MayReboot)
 
     @property
     def policy(self) -> Policy:

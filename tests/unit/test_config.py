@@ -18,6 +18,7 @@ from trialboot.config import (
     Config,
     Fleet,
     Least,
+    MayReboot,
     Mode,
     Node,
     Prove,
@@ -99,6 +100,9 @@ like = "gpu"
 late_seconds = 604800
 lock = "https://locks.example.com/base/"
 group = "workers"
+
+[may_reboot]
+without_change = true
 """
 
 
@@ -154,6 +158,7 @@ def test_every_key_is_read() -> None:
             pings=False,
         ),
         rehearsal=Rehearse(enabled=False),
+        may_reboot=MayReboot(without_change=True),
         node=Node(enabled=False, kubeconfig="/etc/kubernetes/kubelet.conf", name="node-1"),
         fleet=Fleet(
             like="gpu",
@@ -203,7 +208,7 @@ def test_seconds_are_numbers_of_one_kind() -> None:
             "enabled = true\n",
             "1: unknown key: enabled; it belongs below [prove] or below [rehearsal]",
         ),
-        ("[cluster]\n", "1: unknown key: cluster; known here: boot, fleet, mode, node, prove"),
+        ("[cluster]\n", "1: unknown key: cluster; known here: boot, fleet, may_reboot, mode"),
         ("[verify.more]\na = 1\n", "1: unknown key: verify.more; known here: "),
     ],
 )

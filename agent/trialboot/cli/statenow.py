@@ -5,7 +5,7 @@ It has a file of its own because `next --now` verifies nothing, and saves those 
 
 from typing import Any
 
-from trialboot.config import read_config
+from trialboot.config import read_config, read_right_part
 from trialboot.core.trial.may_reboot import against_reboot
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Trial
@@ -43,6 +43,7 @@ def state_of_now(
                 unfinished=False,
                 stale=False,
                 no_permission=no_permission,
+                without_change=read_right_part(host).may_reboot.without_change,
             ),
             no_permission=no_permission,
         )

@@ -324,6 +324,7 @@ class Daemon:
                 stale=snapshots.stale,
                 no_permission=no_permission,
                 armed=runner.mode is Mode.ARMED,
+                without_change=self._settings.config.may_reboot.without_change,
             ),
             transactions=snapshots.runs.journal,
             ends=store.load_ends(self._host),

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.packaging.scripts import DASH, ROOT, SILENT, run, with_places, write_program
-from trialboot.config import Boot, Config, Fleet, Node, Prove, Verify, parse_config
+from trialboot.config import Boot, Config, Fleet, MayReboot, Node, Prove, Verify, parse_config
 
 HOOK = "/usr/lib/trialboot/package-hook"
 NOTICE = "/usr/lib/trialboot/package-notice"
@@ -203,8 +203,9 @@ def test_an_upgrade_starts_the_daemon_though_another_service_never_comes_up(
         f'case $1 in list-jobs) echo "{job}" ;; *) echo "$*" >>{said} ;; esac',
     )
     text = text.replace("/run/systemd/system", str(tmp_path))
+    text = text.replace("${DPKG_ROOT:-}/", f"{tmp_path}/")
     path = f"{tmp_path}:/usr/bin:/bin"
-    words = ("1",) if name.endswith(".spec") else ("configure", "0.2.0")
+    words = ("1",) if name.endswith(".spec") else ("configure", "0.3.0")
     assert run(DASH, "-c", text, "script", *words, PATH=path) == SILENT
     start = "start --no-block --job-mode=ignore-dependencies trialbootd.service"
     assert (said.exists() and start in said.read_text().splitlines()) is asked
@@ -313,7 +314,7 @@ def test_the_shipped_configuration_says_the_defaults() -> None:
     named = {key.partition(" = ")[0] for key in keys if " = " in key}
     assert named == {
         "mode",
-        *(f.name for kind in (Boot, Verify, Prove, Node, Fleet) for f in fields(kind)),
+        *(f.name for kind in (Boot, Verify, Prove, Node, Fleet, MayReboot) for f in fields(kind)),
     }
 
 

@@ -35,7 +35,10 @@ LOCAL = {
 }
 DNF_PLUGINS = "usr/lib/python3.12/site-packages/dnf-plugins"
 # Files of a package that no wheel brings, each with its reason.
-NOT_IN_THE_WHEEL: dict[str, str] = {}
+NOT_IN_THE_WHEEL = {
+    "packaging/rpm/set-up-python": "the wheel is installed into an environment that exists already",
+    "packaging/10-upgrade.toml": "only a package knows the version it replaces",
+}
 
 
 def files_of(word: str) -> Iterator[tuple[str, str]]:

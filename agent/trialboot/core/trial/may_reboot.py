@@ -1,7 +1,8 @@
 """Decides whether a reboot is safe now, for people, scripts and reboot daemons such as kured.
 
 If the known-good would boot and leave the change waiting, that counts as one reason against a
-reboot, whatever holds the change back: see `reboot.why_held_back`.
+reboot, whatever holds the change back: see `reboot.why_held_back`. The setting
+`may_reboot.without_change` waives that reason for a change that is held or has failed.
 """
 
 from collections.abc import Iterator
@@ -28,6 +29,7 @@ def against_reboot(
     stale: bool,
     no_permission: str = "",
     armed: bool = False,
+    without_change: bool = False,
 ) -> tuple[str, ...]:
     """Return the reasons against a reboot; empty if it is safe. Missing information is a reason.
 
@@ -37,13 +39,14 @@ def against_reboot(
     - `no_permission`: why the fleet makes an armed candidate wait; empty if it may be tried. For
       a node that wants a reboot without a trial: why it is not its turn.
     - `armed`: the operator wants each change tried.
+    - `without_change`: the setting of that name.
     """
     return (
         *_against_moment(package_run, unfinished=unfinished, stale=stale),
         *_against_packages(outlook, why_outdated(package_run, stale=stale)),
         *_against_phase(trial),
         *(_against_first_boot(trial, outlook) if armed else ()),
-        *_against_next_boot(trial, outlook, no_permission),
+        *_against_next_boot(trial, outlook, no_permission, without_change=without_change),
         *((no_permission,) if trial.wants_reboot and no_permission else ()),
     )
 
@@ -102,13 +105,16 @@ def _against_first_boot(trial: Trial, outlook: Outlook | None) -> Iterator[str]:
         yield f"a reboot would be no trial, and has no way back: {why}"
 
 
-def _against_next_boot(trial: Trial, outlook: Outlook | None, no_permission: str) -> Iterator[str]:
+def _against_next_boot(
+    trial: Trial, outlook: Outlook | None, no_permission: str, *, without_change: bool
+) -> Iterator[str]:
     if outlook is None:
         yield "what the next boot loads was not looked at yet"
         return
     held_back = why_held_back(trial, outlook, no_permission=no_permission)
     if held_back and not isinstance(outlook.next_entry, Unknown):
-        if trial.phase in AT_REST:  # otherwise `_against_phase` gives the reason
+        is_waived = without_change and _is_held_or_failed(trial, outlook)
+        if trial.phase in AT_REST and not is_waived:  # otherwise `_against_phase` has a reason
             yield held_back
     elif isinstance(outlook.wanted, Unknown):
         yield f"what the next boot loads is not known: {outlook.wanted.why}"
@@ -124,6 +130,14 @@ def _against_next_boot(trial: Trial, outlook: Outlook | None, no_permission: str
         yield from (
             f"{row.subject}: {row.after}: {row.why}" for row in dangers if row.area is Area.LOADER
         )
+
+
+def _is_held_or_failed(trial: Trial, outlook: Outlook) -> bool:
+    """Return whether a change that is held back is known, not refused, and not armed."""
+    wanted = outlook.wanted
+    if trial.phase is Phase.ARMED or isinstance(wanted, Unknown):
+        return False
+    return not against_trial(trial, wanted)
 
 
 def _against_condemned(trial: Trial, wanted: Choice) -> Iterator[str]:

@@ -122,6 +122,37 @@ def test_what_the_host_itself_wants_need_not_be_known_where_the_known_good_boots
     assert reasons(PINNED, no_menu) == ("what the next boot loads is not known: no kernel",)
 
 
+HELD = replace(PINNED, hold=Hold(at="", why="holidays"))
+CHANGED = replace(OUTLOOK, changes=(NOTED,))
+
+
+@pytest.mark.parametrize(
+    ("trial", "outlook", "is_waived"),
+    [
+        (HELD, CHANGED, True),
+        (replace(PINNED, phase=Phase.RECOVERED, condemned=FAILED.condemned), CHANGED, True),
+        (replace(PINNED, phase=Phase.ARMED, candidate=NEW), CHANGED, False),  # it waits
+        (replace(PINNED, refused=REFUSED), replace(CHANGED, wanted=LACKING), False),
+        (HELD, BLIND, False),
+        (replace(HELD, phase=Phase.STRANDED), CHANGED, False),
+    ],
+)
+def test_without_change_waives_only_a_held_or_failed_change(
+    trial: Trial, outlook: Outlook, *, is_waived: bool
+) -> None:
+    waits = FIRST if trial.phase is Phase.ARMED else ""
+    (why,) = reasons(trial, outlook, no_permission=waits)
+    found = reasons(trial, outlook, no_permission=waits, without_change=True)
+    assert found == (() if is_waived else (why,))
+
+
+def test_without_change_keeps_the_other_reasons() -> None:
+    damaged = replace(CHANGED, damage=("/lib is gone",))
+    assert reasons(HELD, damaged, without_change=True) == (
+        "the known-good is not whole: /lib is gone",
+    )
+
+
 HALF_DONE = HalfDone(name="libc6", architecture="amd64", state="half-configured")
 BROKEN = replace(OUTLOOK, condition=Condition(half_done=(HALF_DONE,)))
 ROWS = (ELSEWHERE, NOTED, replace(ELSEWHERE, area=Area.KERNEL))

@@ -1,0 +1,87 @@
+"""The recipes of each release run unchanged against today's daemon and command line."""
+
+import subprocess
+import sys
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+import pytest
+
+from tests.bus.conftest import AT, GOOD, NEW, Machine, outlook
+from tests.fakes.recipes import recipes_of
+from tests.vm.released import RELEASES
+from trialboot.core.nextboot.change import Kind, change
+from trialboot.core.trial.values import Condemned, Decision, Hold, Trial
+from trialboot.core.words import Phase
+
+pytestmark = pytest.mark.bus
+
+ROOT: Final = Path(__file__).parents[2]
+SETTING: Final = "/etc/trialboot/trialboot.d/10-upgrade.toml"
+STEADY: Final = Trial(known_good=GOOD.boot_set, pinned=True)
+FAILURE: Final = Condemned(
+    fingerprint=NEW.boot_set.fingerprint, release=NEW.boot_set.release, why="worse", at=AT
+)
+NODES: Final = {
+    "armed": STEADY,
+    "held": replace(STEADY, hold=Hold(at=AT, why="the freeze")),
+    "recovered": replace(STEADY, phase=Phase.RECOVERED, candidate=NEW, condemned=(FAILURE,)),
+}
+KINDS: Final = {
+    "0.1.0": {"sentinel", "one-liner"},
+    "0.2.0": {"sentinel", "gate", "one-liner", "wait", "unit"},
+    "0.3.0": {"sentinel", "gate", "one-liner", "wait", "unit"},
+}
+# The command's clock runs ahead instead of sleeping.
+TRIALBOOT: Final = """\
+#!{python}
+import sys
+from pathlib import Path
+from trialboot.cli import commands
+from trialboot.host.door import Host, call_bus, utc_now
+slept = []
+clock = dict(now=utc_now, sleep=lambda _: slept.append(3600), monotonic=lambda: sum(slept))
+sys.exit(commands.main(sys.argv[1:], Host(root=Path("{root}"), call=call_bus, **clock)))
+"""
+
+
+def ending(machine: Machine, recipe: str) -> str:
+    """Run a recipe, and return whether it «reboots», «waits» or «ends»."""
+    environment = {**machine._environment(), "PATH": f"{machine.root}/bin:/usr/bin:/bin"}
+    done = subprocess.run(
+        ["/bin/sh", "-c", recipe], env=environment, capture_output=True, text=True, check=False
+    )
+    assert "Traceback" not in done.stderr
+    return next((word for word in ("reboots", "waits") if f"<{word}>" in done.stdout), "ends")
+
+
+@pytest.mark.parametrize("node", NODES)
+@pytest.mark.parametrize("version", RELEASES)
+def test_recipes_of_a_release_act_as_they_did_under_it(
+    machine: Machine, tmp_path: Path, version: str, node: str
+) -> None:
+    if why := RELEASES[version].why_missing():
+        pytest.skip(why)
+    has_setting = version in {"0.1.0", "0.2.0"}
+    if has_setting:
+        machine.write(SETTING, (ROOT / "packaging/10-upgrade.toml").read_text())
+    for name, text in (
+        ("trialboot", TRIALBOOT.format(python=sys.executable, root=machine.root)),
+        ("systemctl", "#!/bin/sh\necho '<reboots>'\n"),
+        ("sleep", "#!/bin/sh\necho '<waits>'; kill $PPID\n"),
+    ):
+        machine.write(f"/bin/{name}", text)
+        (machine.root / "bin" / name).chmod(0o755)
+    rows = (change(Kind.KERNEL_SWITCHED, "kernel", "6.1-good", "6.1-new"),)
+    machine.remembers(Decision(trial=NODES[node]))
+    machine.script(snapshot=[outlook(wanted=NEW, changes=rows)])
+    machine.runs()
+
+    endings = {
+        kind: ending(machine, text) for kind, text in recipes_of(RELEASES[version], tmp_path)
+    }
+
+    usual = "reboots" if node == "armed" else "ends"
+    special = {"gate": "ends", "wait": "reboots" if has_setting else usual}
+    assert endings == {kind: special.get(kind, usual) for kind in KINDS.get(version, endings)}

@@ -1,0 +1,28 @@
+"""The reboot commands that each release printed in its manual or shipped as an example."""
+
+import re
+import shlex
+from collections.abc import Iterator
+from pathlib import Path
+
+from tests.vm.released import Release
+
+_SENTINEL = re.compile(r"--reboot-sentinel-command='?(.*\")")
+_GATE = re.compile(r"- (until trialboot may-reboot.*)")
+_ONE_LINER = re.compile(r"^ +(trialboot .*&& systemctl reboot)$", re.MULTILINE)
+_COMMAND = re.compile(r"^Exec(?:Condition|Start)=(.*)", re.MULTILINE)
+
+
+def recipes_of(release: Release, folder: Path) -> Iterator[tuple[str, str]]:
+    """Yield the kind and the shell command of each recipe; the source goes into a folder."""
+    release.unpack(folder, "docs", "packaging")
+    pages = "".join(page.read_text() for page in sorted(folder.glob("docs/**/*.md")))
+    for command in _SENTINEL.findall(pages):
+        yield "sentinel", f"{shlex.join(shlex.split(command))} && systemctl reboot"
+    for command in _GATE.findall(pages):
+        yield "gate", command
+    for command in _ONE_LINER.findall(pages):
+        yield "wait" if "--wait" in command else "one-liner", command
+    for unit in folder.glob("packaging/examples/reboot/*.service"):
+        commands = (line.replace("$$", "$") for line in _COMMAND.findall(unit.read_text()))
+        yield "unit", " && ".join(shlex.join(shlex.split(line)) for line in commands)
