@@ -156,6 +156,45 @@ def test_a_tree_that_is_what_was_kept_is_left_to_the_packages(
     assert not [name for name in seen if name.startswith("packaged:")]
 
 
+def with_firmware_links(root: Root) -> None:
+    for folder in (root.folder / "lib/firmware", root.folder / KEPT / "firmware"):
+        (folder / "empty").mkdir()
+        for name, target in (("file", "nic/fw.bin"), ("folder", "nic"), ("db", "/etc/other")):
+            (folder / name).symlink_to(target)
+
+
+@pytest.mark.parametrize("shell", SHELLS, ids=lambda words: words[0])
+def test_unchanged_firmware_is_not_covered(
+    inside: Inside, tmp_path: Path, shell: list[str]
+) -> None:
+    root = Root(tmp_path)
+    with_firmware_links(root)
+    seen = boot(inside, root, FIRMWARE, shell=shell)
+    assert [name for name in seen if not name.startswith("host:")] == []
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        "echo new >empty/added.bin",
+        "rm nic/fw.bin",
+        "rm -r nic",
+        "rm db",
+        "ln -sfn empty folder",
+        "ln -s nic/fw.bin added",
+        "rm file && echo new >file",
+    ],
+)
+def test_changed_firmware_is_covered(inside: Inside, tmp_path: Path, change: str) -> None:
+    root = Root(tmp_path)
+    with_firmware_links(root)
+    sh(f"cd {tmp_path}/lib/firmware\n{change}")
+    seen = boot(inside, root, FIRMWARE)
+    assert "flag:kept-firmware-mounted" in seen
+    firmware = {name for name in seen if name.startswith("host:lib/firmware")}
+    assert firmware == {"host:lib/firmware/nic/fw.bin", "host:lib/firmware/file"}
+
+
 OTHER = "lib/modules/5.0.0-other/extra/card.ko"
 
 

@@ -24,6 +24,7 @@ STARTED_BY_BOOT = {
     "trialboot-metrics.socket",
     "trialboot-standstill.service",
     "trialboot-take.service",
+    "trialboot-uncover.service",
     "trialbootd.service",
 }
 _UNITS = (Path(__file__).parents[2] / "systemd").glob("trialboot*")

@@ -81,10 +81,8 @@ def _make_initrd(node: Node, words: str) -> None:
 def _assert_known_good_of_dracut(node: Node) -> None:
     assert "trialboot.boot=" in node.command_line()
     assert _by_dracut(node)
-    assert "trialboot: firmware: bound the kept tree" in node.exec("dmesg").stdout
-    node.say(
-        "the known-good entry boots the kept initrd of dracut, and it binds the kept firmware"
-    )
+    assert "trialboot: firmware: " in node.exec("dmesg").stdout
+    node.say("the known-good entry boots the kept initrd of dracut, which runs our script")
 
 
 def _by_dracut(node: Node) -> bool:

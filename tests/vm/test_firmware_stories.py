@@ -1,8 +1,8 @@
 """Firmware and modules that were replaced in place: what the kernel itself loads, early and late.
 
 Where the known-good has the firmware compressed, the update brings it plain: the kernel looks for
-the plain name in all its folders before it looks for a compressed one, so that no search path of
-its own (`firmware_class.path=`) would bring the old bytes back.
+the plain name in all its folders before it looks for a compressed one, so that a search path of
+its own (`firmware_class.path`) brings the old bytes back only if they are unpacked.
 """
 
 from __future__ import annotations
@@ -21,8 +21,6 @@ pytestmark = pytest.mark.vm
 
 FOLDER = "/lib/firmware/toynic"
 ADDED = f"{FOLDER}/added.bin"
-UNCOVER = "umount /lib/firmware && rm /run/trialboot/kept-firmware-mounted"
-"""As docs/operations/by-hand.md has it."""
 OURS, REBUILT = "toynic: running firmware", "toynic: RUNNING firmware"
 """What the module says, and what says the same module with one string of it changed."""
 
@@ -89,11 +87,8 @@ def test_bad_firmware_is_taken_back_with_its_initrd(node: Node) -> None:
     assert node.kept_initrd() == before
     reasons = stories.reasons(node)
     assert any("link toynic0" in reason for reason in reasons), reasons
-    # ... and the packages' own files are untouched, and theirs again when apt runs next.
+    # ... and the packages' own files are untouched.
     assert node.sha256(initrd) == after
-    assert node.read(f"{FOLDER}/nic.bin") == "GOOD 1.0\n"
-    assert node.read("/run/trialboot/packaged-firmware/toynic/nic.bin") == "BROKEN 2.0\n"
-    node.exec("/usr/lib/trialboot/package-hook dpkg-begin")
     assert node.read(f"{FOLDER}/nic.bin") == "BROKEN 2.0\n"
     assert not node.exec("dpkg --verify firmware-toynic").stdout
 
@@ -104,10 +99,9 @@ def test_the_known_good_gets_its_own_firmware_and_modules_back(node: Node, form:
     module = f"/lib/modules/{node.good}/updates/toynic.ko"
     stories.boot_known_good(node)
     assert _says(node, OURS) == 1
-    assert not _is_bound(node, "modules"), "nothing was changed yet"
+    assert not _says(node, "bound the kept tree"), "nothing was changed yet"
     kept = node.sha256(module)
     _rebuild(node, module)
-    node.exec(UNCOVER)
     node.write(ADDED, "added\n")
     stories.upgrade(node, "firmware-toynic=2.0")
     names = ["added.bin", "nic.bin", f"nic.bin.{form}"]
@@ -119,31 +113,27 @@ def test_the_known_good_gets_its_own_firmware_and_modules_back(node: Node, form:
     stories.recover(node)
 
     node.say(node.exec("dmesg | grep -e toynic -e trialboot").stdout)
-    _assert_loads_the_old(node, module, kept, form)
+    _assert_loads_the_old(node)
     node.say("early and late, firmware and module are those of the known-good")
-    _assert_kept_from_below(node)
-    node.say("tried again: what lies below the kept trees was kept as links")
-    _assert_packages_get_theirs_back(node, module, kept)
+    _assert_packages_have_their_trees(node, module, kept, names)
+    _assert_kept_as_links(node)
+    node.say("tried again: the packages' files were kept as links")
     _assert_keeps_on_vfat(node)
     node.say("a boot set is kept, verified and dropped on the ESP")
 
 
-def _assert_loads_the_old(node: Node, module: str, kept: str, form: str) -> None:
+def _assert_loads_the_old(node: Node) -> None:
     # Early: what the kept initrd had. ...
     assert (_says(node, OURS), _says(node, REBUILT)) == (1, 0)
     assert node.read(TOYNIC_FIRMWARE).startswith("GOOD 1.0")
-    # ... Late: what the kernel finds in the root now.
-    node.exec("modprobe -r toynic && modprobe toynic")
+    assert _says(node, "bound the kept tree") == 2
+    # ... Late: what the kernel gets if it asks for the module, and the module for its firmware.
+    node.exec('modprobe -r toynic && "$(cat /proc/sys/kernel/modprobe)" -q -- toynic')
     assert node.read(TOYNIC_FIRMWARE).startswith("GOOD 1.0")
     assert (_says(node, OURS), _says(node, REBUILT)) == (2, 0)
-    assert node.exec(f"ls {FOLDER}").stdout.split() == [f"nic.bin.{form}"]
-    assert _is_bound(node, "firmware")
-    assert _is_bound(node, "modules")
-    assert node.sha256(module) == kept
 
 
-def _assert_kept_from_below(node: Node) -> None:
-    """Have the candidate kept again: link(2) does not cross the mounts that cover its files."""
+def _assert_kept_as_links(node: Node) -> None:
     node.trialboot("retry")
     node.wait_state("the one-shot is set", lambda _: node.grubenv().get("next_entry"))
     good = node.trial()["known_good"]
@@ -152,15 +142,12 @@ def _assert_kept_from_below(node: Node) -> None:
     names = f"/usr/lib/trialboot/kept/*/firmware/{FOLDER.rpartition('/')[2]}/added.bin"
     # The packages' own name, and the vault's.
     assert node.exec(f"stat -c %h {names}").stdout.split() == ["2"]
-    assert _is_bound(node, "firmware")
 
 
-def _assert_packages_get_theirs_back(node: Node, module: str, kept: str) -> None:
-    # Whoever writes by hand cannot write into the vault.
-    beside = f"{module}.by-hand"
-    denied = node.exec(f"touch {ADDED} {beside}", check=False)
-    assert denied.stderr.count("Read-only file system") == 2
-    node.exec("/usr/lib/trialboot/package-hook dpkg-begin")
+def _assert_packages_have_their_trees(
+    node: Node, module: str, kept: str, names: list[str]
+) -> None:
+    assert node.exec(f"ls {FOLDER}").stdout.split() == names
     assert node.read(f"{FOLDER}/nic.bin") == "BROKEN 2.0\n"
     assert node.read(ADDED) == "added\n"
     assert node.sha256(module) != kept
@@ -216,10 +203,3 @@ def _rebuild(node: Node, module: str) -> None:
 
 def _says(node: Node, words: str) -> int:
     return node.exec("dmesg").stdout.count(words)
-
-
-def _is_bound(node: Node, kind: str) -> bool:
-    """Tell whether a kept tree lies over that of the packages."""
-    lines = node.read("/proc/self/mountinfo").splitlines()
-    places = (line.split()[3:5] for line in lines)
-    return any("/trialboot/kept/" in root and f"/lib/{kind}" in place for root, place in places)

@@ -51,7 +51,7 @@ def with_linked(host: Host, folder: str, tree: Tree, cache: Cache) -> Tree:
 def _outside(host: Host, folder: str, name: str, text: str) -> Path | None:
     """Return the target of a link; None if it is inside the link's own tree.
 
-    Absolute links name /lib/modules, but the trees may be mounted elsewhere (`bind_mounts`).
+    Absolute links name /lib/modules, but the tree may be a kept one, in another folder.
     """
     trees, _, release = folder.rpartition("/")
     top = next((top for top in _TREES if text.startswith(top)), "")

@@ -12,7 +12,7 @@ from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import Menu, MenuEntry
 from trialboot.core.nextboot.facts import ModuleTree
 from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
-from trialboot.host.bind_mounts import modules_folder
+from trialboot.host.bind_mounts import MODULES
 from trialboot.host.door import Host
 from trialboot.host.hashes import MODULE_ENDINGS, Cache, Links, cached_sha256, read_tree
 from trialboot.host.modulelinks import with_linked
@@ -68,7 +68,7 @@ def _read_detail(context: NextBootContext, entry: MenuEntry) -> BootDetail:
     return BootDetail(
         boot_set=loaded.boot_set,
         firmware=_as_asked_for(context, firmware),
-        modules=_module_tree(context, release, modules_folder(context.host, release)),
+        modules=_module_tree(context, release, f"{MODULES}/{release}"),
         options=kernelfiles.read_options(context.host, release),
         microcode=Unknown("that of a unified kernel image is not read yet")
         if entry.image
@@ -132,7 +132,7 @@ def _read_loaded(
         kernelfiles.read_banner(source.host.path(files[0]), offset, hashes[0], source.cache)
     )
     release = banner.split(" ", 1)[0]
-    folder = modules_folder(source.host, release)
+    folder = f"{MODULES}/{release}"
     if running not in {"", release} and _lacks_modules(source.host, release, folder):
         modules = tree_identity(Tree(files=()))
     else:
@@ -172,7 +172,7 @@ def module_files(source: HashedFiles, release: str) -> Tree:
 
     Raises `OSError`.
     """
-    folder = modules_folder(source.host, release)
+    folder = f"{MODULES}/{release}"
     return with_linked(source.host, folder, _modules_in(source, folder), source.cache)
 
 

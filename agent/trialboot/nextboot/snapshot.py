@@ -8,7 +8,7 @@ from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.filetree import Tree
 from trialboot.core.nextboot.snapshot import Snapshot
-from trialboot.host.bind_mounts import firmware_folder
+from trialboot.host.bind_mounts import FIRMWARE
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, Links, read_tree
 from trialboot.readers import (
@@ -67,7 +67,7 @@ def read_firmware(host: Host, cache: Cache, links: Links | None) -> Tree:
 
     A link to a missing folder raises `OSError`: the file system may not be mounted.
     """
-    folder = host.path(firmware_folder(host))
+    folder = host.path(FIRMWARE)
     if folder.exists() or folder.is_symlink():
         return read_tree(folder, cache=cache, links=links)
     return Tree(files=(), newest_change=int(folder.parent.stat().st_ctime))

@@ -12,7 +12,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.formats.compressed import is_cut
 from trialboot.core.formats.newc import HEADER, TRAILER, Member, member_at, name_of
-from trialboot.host.bind_mounts import modules_folder
+from trialboot.host.bind_mounts import MODULES
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, key_of
 
@@ -96,7 +96,7 @@ def _newer_sources(host: Host, release: str, made_ns: int) -> Iterator[str]:
     for name in sorted(filter(_IN_INITRD.fullmatch, lists)):
         if host.path(f"{_LISTS}/{name}").stat().st_mtime_ns > made_ns:
             yield f"the package {name.removesuffix('.list')}"
-    dependencies = f"{modules_folder(host, release)}/modules.dep"
+    dependencies = f"{MODULES}/{release}/modules.dep"
     if host.exists(dependencies) and host.path(dependencies).stat().st_mtime_ns > made_ns:
         yield f"the modules of {release}"
     for folder in _CONFIGURATION:

@@ -11,7 +11,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import MenuEntry
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import shown
-from trialboot.host import bind_mounts
+from trialboot.host.bind_mounts import FIRMWARE, MODULES
 from trialboot.host.door import Host
 from trialboot.host.files import errors_as
 from trialboot.host.hashes import Cache
@@ -21,7 +21,7 @@ from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import host_path
 from trialboot.loaders.systemd_boot_files import has_secure_boot
 from trialboot.writers import store
-from trialboot.writers.vault import bootsets, covers, remains
+from trialboot.writers.vault import bootsets, remains
 from trialboot.writers.vault.bootsets import Sources
 
 _UNPACKED: Final = f"{store.STATE}/unpacked"
@@ -97,16 +97,12 @@ def missing_file(host: Host, entry: MenuEntry) -> str:
 def _sources(host: Host, entry: MenuEntry | None, files: list[str], release: str) -> Sources:
     """Return where the parts of a boot set are now: these files, and the packages' own trees."""
     devicetree = host_path(host, entry.devicetree) if entry and entry.devicetree else ""
-    if covers.uncover(host):
-        firmware, modules = bind_mounts.FIRMWARE, f"{bind_mounts.MODULES}/{release}"
-    else:
-        firmware = bind_mounts.firmware_folder(host)
-        modules = bind_mounts.modules_folder(host, release)
+    modules = f"{MODULES}/{release}"
     return Sources(
         kernel=files[0],
         initrds=tuple(files[1:]),
         devicetree=devicetree if isinstance(devicetree, str) else "",
-        firmware=firmware,
+        firmware=FIRMWARE,
         modules=modules if host.exists(modules) else "",
     )
 

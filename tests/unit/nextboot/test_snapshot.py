@@ -592,33 +592,6 @@ def test_a_kept_boot_set_that_is_gone_is_unknown(host: Debian) -> None:
     )
 
 
-def cover(host: Debian, place: str) -> None:
-    with (host.root / "proc/self/mountinfo").open("a") as mounts:
-        mounts.write(f"9 1 8:2 /usr/lib/trialboot/kept/f00d/x {place} ro - ext4 /dev/sda2 rw\n")
-
-
-def test_under_the_kept_firmware_the_packages_own_tree_is_what_would_boot(host: Debian) -> None:
-    _, trial = boot_kept(host)
-    shutil.copytree(host.root / "lib/firmware", host.root / "run/trialboot/packaged-firmware")
-    host.write(f"/run/trialboot/packaged-firmware/{FIRMWARE}", "firmware 2")
-    assert look(host, trial).sentence == NOTHING
-    host.write("/run/trialboot/kept-firmware-mounted", "")
-    assert look(host, trial).sentence == NOTHING, "a package run has uncovered it"
-    cover(host, "/usr/lib/firmware")
-    assert [row[:2] for row in rows(look(host, trial))] == [(Area.FIRMWARE, FIRMWARE)]
-
-
-def test_under_the_kept_modules_the_packages_own_tree_is_what_would_boot(host: Debian) -> None:
-    good, trial = boot_kept(host)
-    shutil.copytree(host.root / "lib/modules", host.root / "run/trialboot/packaged-modules")
-    host.write(f"/run/trialboot/packaged-modules/{OLD}/kernel/bnx2.ko", "another build")
-    assert look(host, trial).sentence == NOTHING
-    host.write("/run/trialboot/kept-modules-mounted", "")
-    cover(host, f"/usr/lib/modules/{OLD}")
-    wanted = set_of(look(host, trial).wanted)
-    assert (wanted.modules != good.modules, wanted.kernel) == (True, good.kernel)
-
-
 def test_a_known_good_whose_initrd_ran_no_hook_of_ours_is_told(host: Debian) -> None:
     good, trial = pinned(host)
     words = parts.boot_files(host.host, good.fingerprint).command_line

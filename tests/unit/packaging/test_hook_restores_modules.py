@@ -31,8 +31,6 @@ class Place(Hook):
         self.firmware = folder / "firmware"
         super().__init__(
             folder,
-            kept_firmware_mounted=folder / "no-flag",
-            kept_modules_mounted=folder / "no-flag",
             known_good=self.known_good,
             kept_sets=folder / "kept",
             module_trees=self.trees,
@@ -179,6 +177,12 @@ def test_the_folder_that_kept_firmware_is_bound_on_comes_back(place: Place, even
     place.run(event)
     assert list(place.firmware.iterdir()) == []
     assert place.firmware.stat().st_mode & 0o777 == 0o755
+
+
+def test_modules_are_restored_at_boot_without_a_note(purged: Place) -> None:
+    purged.run("restore")
+    assert purged.has() == FILES
+    assert list(purged.spool.iterdir()) == []
 
 
 def test_a_mark_that_cannot_be_written_keeps_neither_the_modules_nor_the_note(

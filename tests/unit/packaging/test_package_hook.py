@@ -24,33 +24,13 @@ LINE = "libfoo{} 1.0 amd64 same < 1.1 amd64 same /var/cache/apt/archives/libfoo{
 ACT = LINE.format(1, 1)
 
 
-MOUNTS = """\
-22 1 254:2 / / rw,relatime - ext4 /dev/vda2 rw
-30 22 254:2 /usr/lib/firmware /run/trialboot/packaged-firmware ro - ext4 /dev/vda2 rw
-31 22 254:2 /usr/lib/trialboot/kept/f261/firmware /usr/lib/firmware ro - ext4 /dev/vda2 rw
-32 22 254:2 /usr/lib/modules /run/trialboot/packaged-modules ro - ext4 /dev/vda2 rw
-33 22 254:2 /usr/lib/trialboot/kept/f261/modules/6.1 /usr/lib/modules/6.1 ro - ext4 /dev/vda2 rw
-34 22 254:2 /usr/lib/trialboot/kept/f261/modules /usr/lib/modules ro - ext4 /dev/vda2 rw
-40 22 0:33 /kept/lib/firmware /lib/firmware rw - tmpfs somebody-elses rw
-"""
-
-
 class Place(Hook):
     """The hook, its spool, and what it asks the host for."""
 
     def __init__(self, folder: Path) -> None:
-        self.flag = folder / "kept-firmware-mounted"
-        self.modules_flag = folder / "kept-modules-mounted"
         self.mark = folder / "run/plan-touches-boot"
         self.mark.parent.mkdir()
-        (folder / "mountinfo").write_text(MOUNTS)
-        super().__init__(
-            folder,
-            kept_firmware_mounted=self.flag,
-            kept_modules_mounted=self.modules_flag,
-            mounts=folder / "mountinfo",
-            plan_touches_boot=self.mark,
-        )
+        super().__init__(folder, plan_touches_boot=self.mark)
         self.spool.mkdir(mode=0o700)
 
     def names(self) -> list[str]:
@@ -146,10 +126,8 @@ def test_a_spool_that_nobody_reads_stops_growing(place: Place) -> None:
 
 @pytest.mark.parametrize("event", EVENTS)
 def test_an_image_below_another_root_is_not_this_host(place: Place, event: str) -> None:
-    place.flag.touch()
     place.run(event, CONFIGURATION + ACT, {"DPKG_ROOT": "/target"})
     assert place.names() == []
-    assert place.flag.exists()
 
 
 def test_dpkg_below_apt_is_silent_because_apt_tells(place: Place) -> None:
@@ -172,42 +150,10 @@ def test_a_value_with_a_line_break_makes_no_line_of_its_own(place: Place) -> Non
     assert place.note()[-3:] == ["action=", "sudo_user=", "end"]
 
 
-@pytest.mark.parametrize("words", [[], ["nonsense"], ["../../etc/x"], [""]])
+@pytest.mark.parametrize("words", [[], ["nonsense"], ["uncover"], ["../../etc/x"], [""]])
 def test_unknown_events_are_nothing(place: Place, words: list[str]) -> None:
     assert run(DASH, place.script, *words) == SILENT
     assert place.names() == []
-
-
-@pytest.mark.parametrize("event", EVENTS)
-@pytest.mark.parametrize("kind", ["flag", "modules_flag"])
-def test_kept_trees_are_uncovered_before_anything_is_unpacked(
-    place: Place, tmp_path: Path, event: str, kind: str
-) -> None:
-    said = tmp_path / "said"
-    write_program(place.bin / "umount", f'echo "$@" >>{said}\nls {place.spool} >>{said}\nexit 32')
-    flag: Path = getattr(place, kind)
-    flag.touch()
-    place.run(event, CONFIGURATION + ACT)
-    begins = event.endswith("begin")
-    assert flag.exists(), "other mount namespaces are still covered"
-    told = said.read_text() if said.exists() else ""
-    places = ("firmware", "modules/6.1", "modules")
-    assert told == ("".join(f"-l /usr/lib/{p}\n" for p in places) if begins else "")
-    assert len(place.names()) == 1
-
-
-@pytest.mark.parametrize("gone", ["spool", "locked", "event"])
-def test_it_is_uncovered_even_where_no_note_is_left(
-    place: Place, tmp_path: Path, gone: str
-) -> None:
-    write_program(place.bin / "umount", f'echo "$@" >>{tmp_path}/said')
-    place.flag.touch()
-    if gone == "spool":
-        place.spool.rename(tmp_path / "moved")
-    event = "uncover" if gone == "event" else "dpkg-begin"
-    place.run(event, env={"DPKG_FRONTEND_LOCKED": "true"} if gone == "locked" else {})
-    assert "-l /usr/lib/firmware\n" in (tmp_path / "said").read_text()
-    assert not list(tmp_path.glob("*/*.ev"))
 
 
 # --- who called ---------------------------------------------------------------------------------

@@ -52,9 +52,11 @@ EXPOSURE = {
     "trialboot-before-reboot.service": 26,  # as keep-objects
     "trialboot-keep-objects.service": 26,  # loads programs, and opens the agent's root folder
     "trialboot-load-test.service": 21,  # loads programs
+    "trialboot-uncover.service": 36,  # unmounts for the host, so it has no mount namespace
     "trialboot-verify.service": 23,  # walking all eBPF programs takes CAP_SYS_ADMIN
 }
-MARKS = "trialboot-mark.service"
+UNCOVER = "trialboot-uncover.service"
+SCRIPTS = {"trialboot-mark.service": "leave-mark", UNCOVER: "uncover"}
 ANALYZE = shutil.which("systemd-analyze")
 needs_systemd = pytest.mark.skipif(ANALYZE is None, reason="systemd-analyze is not here")
 
@@ -101,12 +103,20 @@ def test_a_unit_is_not_more_exposed_than_it_must_be(name: str) -> None:
     assert done.returncode == 0, done.stdout
 
 
-def test_the_mark_of_a_boot_is_left_by_a_script() -> None:
-    """The start of the system waits for it: Python alone would take a hundred times as long."""
-    assert _options(MARKS)["ExecStart"] == ["/bin/sh /usr/lib/trialboot/leave-mark"]
+@pytest.mark.parametrize("name", SCRIPTS)
+def test_units_of_the_early_boot_run_scripts(name: str) -> None:
+    """The start of the system waits for them: Python alone would take a hundred times as long."""
+    assert _options(name)["ExecStart"] == [f"/bin/sh /usr/lib/trialboot/{SCRIPTS[name]}"]
 
 
-@pytest.mark.parametrize("name", [name for name in SERVICES if name != MARKS])
+def test_kept_trees_are_unmounted_for_the_whole_host_before_any_service() -> None:
+    private = ("Private", "Protect", "Read", "Bind", "Temporary", "Inaccessible", "Proc")
+    assert [key for key in _options(UNCOVER) if key.startswith(private)] == ["PrivateUsers"]
+    assert "\nBefore=sysinit.target " in (SYSTEMD / UNCOVER).read_text()
+    assert f"\nWants={UNCOVER}\nAfter={UNCOVER}\n" in (SYSTEMD / "trialbootd.service").read_text()
+
+
+@pytest.mark.parametrize("name", [name for name in SERVICES if name not in SCRIPTS])
 def test_a_unit_starts_a_module_that_exists_isolated(name: str) -> None:
     options = _options(name)
     # What acts at a stop has to have been started.
@@ -182,7 +192,7 @@ def test_the_run_folder_outlives_every_unit(name: str) -> None:
 def test_only_what_boots_by_itself_is_installed(name: str) -> None:
     workers = (
         *("ask", "before-reboot", "boot-check", "drill", "kexec", "load-test", "mark"),
-        *("standstill", "take"),
+        *("standstill", "take", "uncover"),
     )
     starts = {"trialbootd.service", *(f"trialboot-{worker}.service" for worker in workers)}
     assert ("\n[Install]\n" in (SYSTEMD / name).read_text()) == (name in starts)
