@@ -188,6 +188,28 @@ def test_the_table_of_the_dashboard_names_every_node_that_needs_somebody(
     assert named() == wanted
 
 
+def test_the_table_of_nodes_has_one_row_for_each_node(prometheus: Prometheus) -> None:
+    query, _ = QUERIES[1]
+
+    def phases() -> dict[str, str]:
+        return {row["metric"]["instance"]: row["metric"]["phase"] for row in prometheus.ask(query)}
+
+    eventually(lambda: phases().get("not-back") == "no answer")
+    rows = [row["metric"] for row in prometheus.ask(query)]
+    assert sorted(row["instance"] for row in rows) == sorted((*NODES, *UNIFORM))
+    by_name = {row["instance"]: row for row in rows}
+    columns = ("running", "phase", "outcome", "known_good", "release")
+    assert [by_name["healthy"].get(name) for name in columns] == [
+        OLD,
+        "steady",
+        "sound",
+        OLD,
+        None,
+    ]
+    assert [by_name["trial"].get(name) for name in columns] == [NEW, "trial", None, OLD, NEW]
+    assert [phases()[name] for name in ("dead", "gone")] == ["daemon dead", "no answer"]
+
+
 def test_the_filters_of_the_dashboard_have_values(prometheus: Prometheus) -> None:
     _, *filters = DASHBOARD["templating"]["list"]
     for each in filters:
