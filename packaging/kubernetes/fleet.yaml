@@ -4,6 +4,7 @@
 #   kubectl apply -f fleet.yaml
 #
 # Apply it once in each cluster, with the rights of an administrator. It starts no pod.
+# The Helm chart has the same objects: use one of the two.
 #
 # To turn it off, delete only the ConfigMap: each node then decides for itself again.
 #   kubectl -n trialboot-system delete configmap trialboot-fleet
@@ -70,7 +71,10 @@ metadata:
   name: trialboot-fleet
 spec:
   failurePolicy: Fail
+  # The defaults are written out, or Helm 4 would see a conflict when it takes this object over.
   matchConstraints:
+    matchPolicy: Equivalent
+    objectSelector: {}
     namespaceSelector:
       matchLabels:
         kubernetes.io/metadata.name: trialboot-system
@@ -79,6 +83,7 @@ spec:
         apiVersions: [v1]
         operations: [UPDATE]
         resources: [configmaps]
+        scope: "*"
   matchConditions:
     - name: by-a-node
       expression: "'system:nodes' in request.userInfo.groups"

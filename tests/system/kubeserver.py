@@ -13,6 +13,7 @@ import ssl
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -123,17 +124,18 @@ def folder() -> Path:
 
 def programs() -> Path:
     """Return the folder of the programs, fetched first where the cache has none."""
-    return made_once(folder().name, _fetch)
+    return made_once(folder().name, partial(fetch, _PACKAGES, _PROGRAMS))
 
 
-def _fetch(into: Path) -> None:
+def fetch(wanted: Sequence[str], names: Sequence[str], into: Path) -> None:
+    """Put programs of conda-forge's packages into a folder, without the rest of the packages."""
     micromamba = shutil.which("micromamba")
     if micromamba is None:
         pytest.skip("no real Kubernetes: micromamba, which would fetch it, is not installed")
     whole, packages = into / "whole", into / "packages"
     words = ("create", "--yes", "--prefix", whole, "--channel", "conda-forge")
-    command.output(micromamba, *words, "--root-prefix", packages, *_PACKAGES, timeout=600)
-    for name in _PROGRAMS:
+    command.output(micromamba, *words, "--root-prefix", packages, *wanted, timeout=600)
+    for name in names:
         (whole / "bin" / name).rename(into / name)
     for rest in (whole, packages):
         shutil.rmtree(rest)
@@ -141,9 +143,13 @@ def _fetch(into: Path) -> None:
 
 @contextmanager
 def kube_server(
-    place: Path, switch: Switch | None = None, options: Sequence[str] = _ALONE
+    place: Path,
+    switch: Switch | None = None,
+    options: Sequence[str] = _ALONE,
+    *,
+    with_board: bool = True,
 ) -> Iterator[KubeServer]:
-    """Run a server with the objects of the fleet's manifest, on loopback or on a switch."""
+    """Run a server on loopback or on a switch, by default with the objects of fleet.yaml."""
     keys, port = pki.make(place / "pki"), 6443 if switch else _free_port()
     with (keys.folder / "pki.cnf").open("a") as settings:
         settings.write(_SERVICE_NAMES)
@@ -187,7 +193,8 @@ def kube_server(
             time.sleep(0.1)
             with suppress(OSError):  # it does not listen yet
                 answer = made.ask("GET", "/readyz")
-        made.kubectl("apply", "--filename", MANIFEST)
+        if with_board:
+            made.kubectl("apply", "--filename", MANIFEST)
         yield made
 
 

@@ -1,0 +1,183 @@
+"""The Helm chart on a real API server, with Helm 3 and Helm 4."""
+
+import re
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any, Final, TypeAlias
+
+import pytest
+import yaml
+
+from tests.system import helm as helms
+from tests.system.helm import CHART
+from tests.system.kubeserver import MANIFEST, KubeServer, kube_server
+from trialboot import __version__
+
+ROOT: Final = CHART.parents[2]
+BOARD: Final = "/api/v1/namespaces/trialboot-system/configmaps/trialboot-fleet"
+STATE: Final = {"node.n1": '{"is":"worse"}', "gate": "closed", "recall": "kernel 6.1.2"}
+"""What nodes and people have written on the board."""
+INSTALL: Final = ("upgrade", "--install", "trialboot", CHART, "--create-namespace")
+OPERATOR: Final = (
+    "--api-versions=monitoring.coreos.com/v1/PrometheusRule",
+    "--api-versions=monitoring.coreos.com/v1alpha1/ScrapeConfig",
+)
+
+Helm: TypeAlias = Callable[..., subprocess.CompletedProcess[str]]
+
+
+def run(major: int, home: Path, *words: str | Path) -> subprocess.CompletedProcess[str]:
+    argv = (helms.program(major), "--namespace=trialboot-system", *words)
+    environment = {"HOME": str(home)}
+    return subprocess.run(
+        argv, env=environment, capture_output=True, text=True, check=False, timeout=120
+    )
+
+
+def succeed(done: subprocess.CompletedProcess[str]) -> str:
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def rendered(home: Path, *options: str) -> dict[tuple[str, str], Any]:
+    """Return the chart's objects by kind and name."""
+    text = succeed(run(4, home, "template", CHART, *options))
+    return {(one["kind"], one["metadata"]["name"]): one for one in yaml.safe_load_all(text)}
+
+
+# --- what is rendered ---------------------------------------------------------------------------
+
+
+def test_chart_is_well_formed_and_has_our_version(tmp_path: Path) -> None:
+    succeed(run(4, tmp_path, "lint", "--strict", CHART))
+    chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
+    assert chart["version"] == chart["appVersion"] == __version__
+
+
+def test_chart_has_the_objects_of_the_manifest(tmp_path: Path) -> None:
+    found = rendered(tmp_path)
+    namespace, *others = yaml.safe_load_all(MANIFEST.read_text())
+    assert namespace["kind"] == "Namespace"
+    for wanted in others:
+        one = found[wanted["kind"], wanted["metadata"]["name"]]
+        assert one["metadata"].pop("annotations") == {"helm.sh/resource-policy": "keep"}
+        assert one.pop("data", {}) == {}
+        assert one == wanted
+    dashboard = found["ConfigMap", "trialboot-dashboard"]["data"]["trialboot.json"]
+    assert dashboard == (ROOT / "packaging/grafana/trialboot.json").read_text()
+
+
+def test_operator_gets_the_rules_and_the_job_of_a_plain_prometheus(tmp_path: Path) -> None:
+    files = rendered(tmp_path)["ConfigMap", "trialboot-prometheus"]["data"]
+    plain = yaml.safe_load(files["prometheus.yml"])
+    groups = [one for name in plain["rule_files"] for one in yaml.safe_load(files[name])["groups"]]
+    (job,) = plain["scrape_configs"]
+    (manual,) = re.findall(
+        r"(?s)```yaml\n(.*?)```", (ROOT / "docs/operations/alerts.md").read_text()
+    )
+    assert [job] == [
+        {**one, "scrape_interval": "30s"} for one in yaml.safe_load(manual)["scrape_configs"]
+    ]
+
+    found = rendered(tmp_path, *OPERATOR, "--set=monitoring.labels.release=mine")
+    rules, scrape = found["PrometheusRule", "trialboot"], found["ScrapeConfig", "trialboot"]
+    assert ("ConfigMap", "trialboot-prometheus") not in found
+    assert rules["metadata"]["labels"] == scrape["metadata"]["labels"] == {"release": "mine"}
+    assert rules["spec"]["groups"] == groups
+    assert [
+        {key.replace("Label", "_label"): value for key, value in step.items()}
+        for step in scrape["spec"]["relabelings"]
+    ] == [*job["relabel_configs"], {"replacement": "trialboot", "target_label": "job"}]
+
+
+@pytest.mark.parametrize(
+    ("option", "said"),
+    [
+        ("--namespace=default", "trialboot-system"),
+        ("--set=board.gate=closed", "gate"),
+        ("--set=board.soak=30", "soak"),
+        ("--set=board.soak=soon", "soak"),
+        ("--set=board.failures=0", "failures"),
+    ],
+)
+def test_wrong_value_is_refused(tmp_path: Path, option: str, said: str) -> None:
+    done = run(4, tmp_path, "template", CHART, option)
+    assert done.returncode == 1
+    assert said in done.stderr.partition("Error")[2]
+
+
+# --- what becomes of the board ------------------------------------------------------------------
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KubeServer]:
+    with kube_server(tmp_path_factory.mktemp("kube"), with_board=False) as made:
+        yield made
+
+
+@pytest.fixture(params=[3, 4], ids=lambda major: f"helm{major}")
+def major(request: pytest.FixtureRequest) -> int:
+    return int(request.param)
+
+
+@pytest.fixture
+def helm(major: int, server: KubeServer, tmp_path: Path) -> Iterator[Helm]:
+    """Helm on a cluster that has neither the release nor a board."""
+
+    def on_server(*words: str | Path) -> subprocess.CompletedProcess[str]:
+        return run(major, tmp_path, f"--kubeconfig={server.admin_config}", *words)
+
+    yield on_server
+    on_server("uninstall", "trialboot")
+    kinds = "configmap,role,rolebinding,validatingadmissionpolicy,validatingadmissionpolicybinding"
+    server.kubectl("-n", "trialboot-system", "delete", kinds, "trialboot-fleet")
+
+
+def write(server: KubeServer, data: dict[str, str]) -> None:
+    merge = {"Content-Type": "application/merge-patch+json"}
+    status, answer = server.ask("PATCH", BOARD, {"data": data}, merge)
+    assert status == 200, answer
+
+
+def board(server: KubeServer) -> dict[str, str]:
+    return dict(server.ask("GET", BOARD)[1].get("data", {}))
+
+
+def wait_for_guard(server: KubeServer) -> None:
+    """Wait until the chart's policy is in force: the server loads it a moment after it is made."""
+    end = time.monotonic() + 60
+    emptied = {**server.ask("GET", BOARD)[1], "data": {}}
+    while server.ask("PUT", f"{BOARD}?fieldManager=helm&dryRun=All", emptied)[0] == 200:
+        assert time.monotonic() < end
+        time.sleep(0.2)
+
+
+def test_no_helm_command_changes_the_rollout(helm: Helm, major: int, server: KubeServer) -> None:
+    succeed(helm(*INSTALL, "--set=board.soak=1h,board.failures=3,board.first={n1,canary-*}"))
+    write(server, STATE)
+    settings = {"soak": "1h", "failures": "3", "first": "n1, canary-*"}
+    assert board(server) == STATE | settings
+    succeed(helm(*INSTALL, "--reset-values"))
+    assert board(server) == STATE
+    succeed(helm("rollback", "trialboot"))
+    assert board(server) == STATE | settings
+
+    wait_for_guard(server)
+    replace = ("--force",) if major == 3 else ("--force-replace", "--server-side=false")
+    assert "Helm would empty the rollout board" in helm(*INSTALL, *replace).stderr
+    succeed(helm("uninstall", "trialboot"))
+    assert board(server) == STATE | settings
+    rights = ("auth", "can-i", "patch", "configmap/trialboot-fleet", "-n", "trialboot-system")
+    assert server.kubectl(*rights, "--as=system:node:n1", "--as-group=system:nodes") == "yes\n"
+    succeed(helm(*INSTALL))
+    assert board(server).items() >= STATE.items()
+
+
+def test_cluster_with_the_manifest_moves_to_the_chart(helm: Helm, server: KubeServer) -> None:
+    server.kubectl("apply", "--filename", MANIFEST)
+    write(server, STATE | {"soak": "24h"})
+    succeed(helm(*INSTALL, "--take-ownership"))
+    succeed(helm(*INSTALL, "--set=board.failures=2"))
+    assert board(server) == STATE | {"soak": "24h", "failures": "2"}
