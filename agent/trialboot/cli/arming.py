@@ -5,20 +5,27 @@ They run as root in the operator's process, so they work without the daemon.
 
 import os
 import re
-from collections.abc import Mapping
+import sys
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from typing import Final
 
 from trialboot.cli import doctor_settings
 from trialboot.cli.configuration import why_closed
 from trialboot.cli.daemon import FOR_ROOT, MANAGER, why_no_answer
-from trialboot.cli.doctorreport import doctor_lines, json_of, row_lines
+from trialboot.cli.doctorreport import (
+    accept_command,
+    armed_headline,
+    doctor_screen,
+    findings,
+    json_of,
+)
 from trialboot.cli.examination import examine
-from trialboot.cli.terminal import ask, log, print_answer
+from trialboot.cli.terminal import ask, log, print_json, print_screen, style_for
 from trialboot.config import (
     DISARMED,
     PATH,
-    Config,
     Least,
     Mode,
     parse_config,
@@ -28,16 +35,19 @@ from trialboot.config import (
     read_mode,
 )
 from trialboot.core.doctor.diagnosis import Diagnosis, against_arming, diagnose
+from trialboot.core.doctor.examined import SeenBoard
 from trialboot.core.errors import ConfigError, HostError, LoaderError, TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.core.formats.handwritten import decode, encode
 from trialboot.core.formats.settings import flat
-from trialboot.core.protection import FIRST_REBOOT, is_below
+from trialboot.core.protection import is_below
 from trialboot.core.words import Level
 from trialboot.host.door import Host
 from trialboot.host.files import errors_as, write_durably
+from trialboot.host.output import write
 from trialboot.host.systemd import start_ours
 from trialboot.report.absence import is_daemon_away, is_shutting_down
+from trialboot.report.layout import Block, Command, Headline, Tone, render
 from trialboot.writers import dropins
 
 _OVERRIDE: Final = b"""\
@@ -48,7 +58,13 @@ mode = "observe"
 
 
 def doctor(
-    host: Host, *, as_json: bool, exit_code: bool, to_set: str | None, to_unset: str | None
+    host: Host,
+    *,
+    as_json: bool,
+    exit_code: bool,
+    to_set: str | None,
+    to_unset: str | None,
+    verbose: bool = False,
 ) -> int:
     """Print which failures this host survives, and what can be improved; or improve one thing."""
     if to_set:
@@ -56,7 +72,10 @@ def doctor(
     if to_unset:
         return doctor_settings.remove(host, dropins.DoctorSetting(to_unset))
     diagnosis = diagnose(examine(host))
-    print_answer(doctor_lines(diagnosis), json_of(diagnosis), for_tools=as_json)
+    if as_json:
+        print_json(json_of(diagnosis))
+    else:
+        print_screen(doctor_screen(diagnosis, verbose=verbose))
     return _exit_code(host, diagnosis) if exit_code else 0
 
 
@@ -69,53 +88,47 @@ def _exit_code(host: Host, diagnosis: Diagnosis) -> int:
 
 
 def arm(host: Host, *, accepted: str | None) -> int:
-    """Set the mode to armed. Raises `LoaderError` if this host could not undo a trial."""
+    """Set the mode to armed, unless this host could not undo a trial."""
     _require_root()
     # Parse the files with the new mode, so that an invalid old mode does not matter.
     files = _armed(_read_accessible_files(host), None)
     examined = examine(host)
-    diagnosis = diagnose(examined)
-    against = against_arming(diagnosis)
-    if not isinstance(diagnosis.level, Level) or against:
-        for line in row_lines(diagnosis.blocking) or against:
-            log(line)
-        raise LoaderError("not armed: this host could not undo a trial; see «trialboot doctor»")
-    config = parse_files(files).config
-    least = _least_to_write(config, diagnosis.level, diagnosis.reasons, accepted)
+    diagnosis = diagnose(replace(examined, is_armed=True))
+    level = diagnosis.level
+    if not isinstance(level, Level) or against_arming(diagnosis):
+        headline = Headline(Tone.BAD, "NOT ARMED", "a failed trial could not be undone")
+        _report([headline, "", *findings(diagnosis)])
+        return LoaderError.exit_code
+    least, wanted = None, parse_files(files).config.boot.least_protection
+    if is_below(level, wanted.level):
+        least = _accepted_least(diagnosis, level, wanted, accepted)
+        if least is None:
+            return LoaderError.exit_code
     _write_armed(host, least)
-    log(f"armed, with protection {diagnosis.level}; «trialboot status» shows what follows")
-    if examined.unread_running:
-        log("what runs now is not known, and cannot become the known-good")
-        log(f"to do: {FIRST_REBOOT}")
-    if examined.provisional:
-        log(f"the first known-good is provisional: {examined.provisional}")
-    if diagnosis.reasons:
-        log("not protected (trialboot doctor says what to do):")
-        for reason in diagnosis.reasons:
-            log(f"  - {reason}")
-    if examined.no_trial:
-        log(f"no change is tried yet: {examined.no_trial}")
+    if isinstance(examined.board, SeenBoard) and examined.board.seen:
+        with suppress(HostError):  # the board may be newer than the daemon's last poll
+            host.call(*MANAGER, "LookAtBoard")
+    _report([armed_headline(diagnosis), "", *findings(diagnosis), "", Command("trialboot status")])
     return 0
 
 
-def _least_to_write(
-    config: Config, level: Level, reasons: tuple[str, ...], accepted: str | None
+def _accepted_least(
+    diagnosis: Diagnosis, level: Level, wanted: Least, accepted: str | None
 ) -> Least | None:
-    """Return the new `boot.least_protection`, or None if this host reaches the configured one."""
-    wanted = config.boot.least_protection
-    if not is_below(level, wanted.level):
-        return None
-    for reason in reasons:
-        log(f"  - {reason}")
+    """Return the lower `boot.least_protection` that the operator accepts; None after a refusal."""
     if accepted and not is_below(level, Least(accepted).level):
         return Least(accepted)
-    below = f"protection is {level}, below boot.least_protection «{wanted}»"
-    if not accepted and ask(f"{below}. Arm anyway, and lower it to «{level}»?"):
+    below = f"protection {level} is below boot.least_protection «{wanted}»"
+    _report([Headline(Tone.BAD, "NOT ARMED", below), "", *findings(diagnosis)])
+    if not accepted and ask(f"Arm anyway, and lower it to «{level}»?"):
         return Least(str(level))
-    raise LoaderError(
-        f"not armed: {below}; «trialboot arm --accept-protection {level}» arms anyway, and "
-        f"lowers it in {PATH}"
-    )
+    _report([accept_command(level)])
+    return None
+
+
+def _report(blocks: Sequence[Block]) -> None:
+    """Print a screen to standard error, where the commands that change something report."""
+    write(sys.stderr, "".join(f"{line}\n" for line in render(blocks, style_for(sys.stderr))))
 
 
 def disarm(host: Host) -> int:

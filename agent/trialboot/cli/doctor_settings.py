@@ -1,27 +1,35 @@
 """Implements `doctor --set` and `--unset`: settings for more protection, each in its own file.
 
-A setting without the intended effect is removed again. If it needs a restart or a new initrd, the
-command says so and does neither.
+A setting without the intended effect is removed again. If it needs a restart of systemd or a new
+initrd, the command says so and does neither.
 """
 
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import Final
 
 from trialboot.cli.terminal import log
+from trialboot.core.doctor.cluster import METRICS_SOCKET
+from trialboot.core.doctor.examined import MetricsSocket
+from trialboot.core.doctor.host import rebuild_initrds
 from trialboot.core.doctor.safety import against_panic, against_runtime, against_watchdog
 from trialboot.core.errors import HostError, LoaderError, TrialbootError
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.menu import wanted_entry
+from trialboot.core.loaders.menu import KNOWN_GOOD, wanted_entry
 from trialboot.host.door import Host
+from trialboot.host.systemd import is_systemd_here
 from trialboot.loaders import safety_facts
 from trialboot.loaders.choice import loader_of
 from trialboot.loaders.grub import Grub
-from trialboot.loaders.menu_files import read_menu
+from trialboot.loaders.grub_bls import GrubBls
+from trialboot.loaders.menu_files import host_path, read_menu
+from trialboot.readers.safeguards import read_metrics_socket
 from trialboot.readers.settings import read_manager_source
-from trialboot.writers import dropins
+from trialboot.writers import dropins, grubby
 from trialboot.writers.dropins import DROP_INS, DoctorSetting
 
 _TRIAL: Final = "is a change: armed, the next boot is a trial"
+_PANIC: Final = "panic=10"
 _DRACUT: Final = "/usr/bin/dracut"
 _LOST_ROOT: Final = (
     "dracut ignores panic= when it cannot find the root, and waits: «--set watchdog-in-initrd» "
@@ -34,9 +42,9 @@ _IN_FORCE: Final[Mapping[DoctorSetting, str]] = {
     ),
     # An initrd that still arms the watchdog sees that the file is gone, and disarms it again.
     DoctorSetting.WATCHDOG_IN_INITRD: (
-        "in force in initrds that are built from now on: «update-initramfs -u -k all», with "
-        f"dracut «dracut -f --regenerate-all». A rebuilt initrd {_TRIAL}"
+        f"in force in initrds that are built from now on: «{{rebuild}}». A rebuilt initrd {_TRIAL}"
     ),
+    DoctorSetting.METRICS: "in force now",
 }
 """When setting or removing each setting takes effect."""
 
@@ -45,19 +53,20 @@ def write(host: Host, setting: DoctorSetting) -> int:
     """Write a setting. Raises `HostError` or `LoaderError`; then nothing has changed."""
     match setting:
         case DoctorSetting.PANIC:
-            grub = _grub(host)
-            if host.exists(_DRACUT):
-                log(_LOST_ROOT)
-            if not _panic_problems(host):
+            if not _set_panic(host):
                 log("panic= is on the next command line already: nothing to do")
                 return 0
-            _set_panic(host, grub)
         case DoctorSetting.WATCHDOG:
             _set_watchdog(host)
         case DoctorSetting.WATCHDOG_IN_INITRD:
             _set_watchdog_in_initrd(host)
+        case DoctorSetting.METRICS:
+            if not _set_metrics(host):
+                log("metrics are served on all addresses already: nothing to do")
+                return 0
+            log("anybody who reaches port 9477 can read the metrics, with the kernel's version")
     log(f"written: {DROP_INS[setting].path}")
-    log(_IN_FORCE[setting])
+    log(_in_force(host, setting))
     return 0
 
 
@@ -73,35 +82,68 @@ def remove(host: Host, setting: DoctorSetting) -> int:
     dropins.remove(host, setting)
     try:
         if grub:
-            grub.refresh()
+            _apply_panic(host, grub)
+        if setting is DoctorSetting.METRICS:
+            _restart_metrics(host)
     except TrialbootError:
         dropins.put(host, setting)
         raise
-    log(f"removed; {_IN_FORCE[setting]}")
+    log(f"removed; {_in_force(host, setting)}")
     return 0
 
 
-def _set_panic(host: Host, grub: Grub) -> None:
+def _in_force(host: Host, setting: DoctorSetting) -> str:
+    return _IN_FORCE[setting].format(rebuild=rebuild_initrds(has_dracut=host.exists(_DRACUT)))
+
+
+def _set_panic(host: Host) -> bool:
+    """Put panic= on the next command line; return False if it is there already."""
+    if host.exists(_DRACUT):
+        log(_LOST_ROOT)
+    if not _panic_problems(host):
+        return False
+    grub = _grub(host)
     dropins.put(host, DoctorSetting.PANIC)
     try:
-        grub.refresh()
+        _apply_panic(host, grub)
         if against := _panic_problems(host):
-            raise LoaderError(f"{against[0]}; another file sets GRUB_CMDLINE_LINUX after ours")
+            cause = "; another file sets GRUB_CMDLINE_LINUX after ours" * isinstance(grub, Grub)
+            raise LoaderError(f"{against[0]}{cause}")
     except TrialbootError:
         dropins.remove(host, DoctorSetting.PANIC)
-        grub.refresh()
+        _apply_panic(host, grub)
         raise
+    if isinstance(grub, GrubBls):
+        log(f"added {_PANIC} with grubby, and to /etc/default/grub and /etc/kernel/cmdline")
+    return True
 
 
-def _grub(host: Host) -> Grub:
+def _apply_panic(host: Host, grub: Grub | GrubBls) -> None:
+    """Give the host's own entries our panic= if its file exists; otherwise take it from them."""
+    if isinstance(grub, Grub):
+        grub.refresh()
+        return
+    own = [entry for entry in grub.state().entries if entry.kernel and entry.id != KNOWN_GOOD]
+    if dropins.is_set(host, DoctorSetting.PANIC):
+        edit = grubby.add_argument
+        entries = [entry for entry in own if against_panic("next", entry.arguments)]
+    else:
+        edit = grubby.remove_argument
+        entries = [entry for entry in own if _PANIC in entry.arguments.split()]
+    paths = {host_path(host, entry.kernel) for entry in entries}
+    edit(host, _PANIC, sorted(path for path in paths if isinstance(path, str)))
+
+
+def _grub(host: Host) -> Grub | GrubBls:
     loader = loader_of(host, read_menu(host))
-    if isinstance(loader, Grub):
+    if isinstance(loader, GrubBls) and not grubby.is_installed(host):
+        raise LoaderError("grubby is not installed: «dnf install grubby», then try again")
+    if isinstance(loader, Grub | GrubBls):
         return loader
     why = loader.why if isinstance(loader, Unknown) else "its boot loader is not GRUB"
     raise LoaderError(
-        f"{why}: put panic=10 on the command line by hand, with systemd-boot in "
-        "/etc/kernel/cmdline, with grubby by «grubby --update-kernel=/boot/vmlinuz-RELEASE "
-        "--args=panic=10» for each kernel: ALL would change the known-good's entry too"
+        f"{why}: put {_PANIC} on the command line by hand, with systemd-boot in "
+        "/etc/kernel/cmdline; see by-hand.md"
     )
 
 
@@ -136,3 +178,29 @@ def _set_watchdog_in_initrd(host: Host) -> None:
             "«systemctl daemon-reexec»"
         )
     dropins.put(host, DoctorSetting.WATCHDOG_IN_INITRD)
+
+
+def _set_metrics(host: Host) -> bool:
+    """Serve the metrics on all addresses; return False if our file does that already."""
+    was_set = dropins.is_set(host, DoctorSetting.METRICS)
+    is_changed = dropins.put(host, DoctorSetting.METRICS)
+    socket = read_metrics_socket(host)
+    if not is_changed and (not isinstance(socket, MetricsSocket) or socket.is_active):
+        return False
+    try:
+        _restart_metrics(host)
+    except HostError:
+        if not was_set:
+            dropins.remove(host, DoctorSetting.METRICS)
+            with suppress(HostError):
+                _restart_metrics(host)
+        raise
+    return True
+
+
+def _restart_metrics(host: Host) -> None:
+    if is_systemd_here(host):
+        host.run(("systemctl", "daemon-reload"))
+        # A socket does not start while its service runs.
+        host.run(("systemctl", "stop", "trialboot-metrics.service", METRICS_SOCKET))
+        host.run(("systemctl", "start", METRICS_SOCKET))

@@ -7,17 +7,17 @@ from typing import Final, TypeVar
 from trialboot.cli.daemon import MANAGER
 from trialboot.cli.installation import this_environment
 from trialboot.cluster.api import Api
-from trialboot.config import Config, read_config
+from trialboot.cluster.board import has_policies, read_board
+from trialboot.config import Config, is_armed, read_config
 from trialboot.core.doctor.examined import Examined, Kept, LastDrill, Room, SeenBoard, Watchdogs
-from trialboot.core.errors import ClusterError, LoaderError, TrialbootError
+from trialboot.core.errors import ClusterError, LoaderError, RefusedError, TrialbootError
 from trialboot.core.facts import Unknown
-from trialboot.core.fleet.board import Asked, Membership
+from trialboot.core.fleet.board import Membership
 from trialboot.core.loaders.menu import GRUB, SYSTEMD_BOOT, Menu, MenuEntry, wanted_entry
 from trialboot.core.protection import Protection
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision, Trial, default_of
 from trialboot.core.verify.loadtest import LoadTest, Manifest, untried_objects
-from trialboot.core.words import Answer
 from trialboot.host.door import Host
 from trialboot.loaders import safety_facts
 from trialboot.loaders.choice import loader_of
@@ -31,11 +31,15 @@ from trialboot.nextboot.outlook import read_outlook_now
 from trialboot.nextboot.rehearsed import has_qemu
 from trialboot.readers import safeguards
 from trialboot.readers.crashes import read_keepers
+from trialboot.readers.kernelupdates import read_kernels
 from trialboot.verify import loadtest
-from trialboot.writers import aptprotection, localfiles, store
+from trialboot.writers import aptprotection, dropins, grubby, localfiles, store
+from trialboot.writers.dropins import DoctorSetting
 
 _T = TypeVar("_T")
 _UNITS: Final = ("/usr/lib/systemd/system", "/lib/systemd/system", "/etc/systemd/system")
+_BOARD_SECONDS: Final = 3.0
+"""The timeout of each wait for the API server: a person is waiting."""
 
 
 def examine(host: Host) -> Examined:
@@ -50,8 +54,14 @@ def examine(host: Host) -> Examined:
     controlled = "" if isinstance(menu, Unknown) or isinstance(loader, Unknown) else menu.loader
     reads_grub_cfg = controlled not in {"", SYSTEMD_BOOT}
     now, last = host.now().timestamp(), known.drilled
+    settings = Config() if isinstance(config, Unknown) else config
+    api = _api(host, config)
+    is_rpm = safeguards.uses_rpm(host)
     return Examined(
         as_root=os.geteuid() == 0,
+        is_armed=is_armed(host) is True,
+        least=settings.boot.least_protection.level,
+        is_node=api is not None,
         architecture=host.architecture,
         has_units=any(host.exists(f"{folder}/trialbootd.service") for folder in _UNITS),
         is_current=_guarded(lambda: localfiles.is_current(host, this_environment())),
@@ -78,10 +88,15 @@ def examine(host: Host) -> Examined:
         autoremove=safeguards.read_kept_by_apt(host, aptprotection.FOLDER, aptprotection.FILE),
         secure_boot=safeguards.read_secure_boot(host),
         kexec=safeguards.read_kexec(host),
-        rpm=safeguards.uses_rpm(host),
+        rpm=is_rpm,
+        has_grubby=grubby.is_installed(host),
+        has_dracut=host.exists("/usr/bin/dracut"),
+        kernels=read_kernels(host, is_rpm=is_rpm),
+        disabled=safeguards.read_disabled(host),
+        metrics=safeguards.read_metrics_socket(host),
         daemon=_why_unknown(_guarded(lambda: host.call(*MANAGER, "Status"))),
         state_age=_guarded(lambda: max(0.0, now - host.path(store.STATE_FILE).stat().st_mtime)),
-        board=_board(host) if _asks_board(host, config) else None,
+        board=_board(host, api) if api and not settings.fleet.lock else None,
         rehearses=(
             None if isinstance(config, Unknown) or not config.rehearsal.enabled else has_qemu(host)
         ),
@@ -155,6 +170,7 @@ def _watchdogs(host: Host, wanted: MenuEntry | Unknown) -> Watchdogs:
         reboot=safety_facts.watchdog_seconds(host, "RebootWatchdogUSec"),
         early=_is_armed_early(host, wanted),
         asked_early=_guarded(lambda: host.exists(safety_facts.WATCHDOG_IN_INITRD)) is True,
+        asked_runtime=_guarded(lambda: dropins.is_set(host, DoctorSetting.WATCHDOG)) is True,
     )
 
 
@@ -178,27 +194,33 @@ def _room_in_boot(host: Host, wanted: MenuEntry | Unknown) -> Room | Unknown:
     return safeguards.read_room(host, "/boot", needed)
 
 
-def _board(host: Host) -> SeenBoard | Unknown:
-    """Read what this node remembers of the fleet's board. The cluster is not asked."""
-    membership = store.load(host, store.MEMBERSHIP, Membership)
-    asked = store.load(host, store.ASKED, Asked)
-    if isinstance(membership, Unknown):
-        return membership
-    permission = asked.permission if isinstance(asked, Asked) else None
-    membership = membership or Membership()
-    return SeenBoard(
-        seen=membership.seen,
-        has_policies=membership.has_policies,
-        trouble=permission.why if permission and permission.answer is Answer.AWAY else "",
-    )
-
-
-def _asks_board(host: Host, config: Config | Unknown) -> bool:
-    """Return whether this node would ask a board: it has a credential, and no FleetLock server."""
-    if isinstance(config, Unknown) or not config.node.enabled or config.fleet.lock:
-        return False
+def _api(host: Host, config: Config | Unknown) -> Api | None:
+    """Return a client that has not connected yet; None if this host is no node of a cluster."""
+    if isinstance(config, Unknown) or not config.node.enabled:
+        return None
     try:
-        with Api(host, config.node.kubeconfig or None):  # it does not connect before a request
-            return True
+        return Api(host, config.node.kubeconfig or None, timeout=_BOARD_SECONDS)
     except ClusterError:
-        return False
+        return None
+
+
+def _board(host: Host, api: Api) -> SeenBoard | Unknown:
+    """Read the rollout board now. A failure means what it would mean to the fleet's worker."""
+    try:
+        with api:
+            board = read_board(api)
+            if board is None:
+                return SeenBoard(seen=False)
+            policies = _guarded(lambda: has_policies(api))
+    except TrialbootError as error:
+        membership = store.load(host, store.MEMBERSHIP, Membership)
+        if isinstance(membership, Membership) and membership.seen:
+            return SeenBoard(seen=True, trouble=str(error))
+        # Without the manifest, nodes also lack the right to read the board.
+        is_missing = isinstance(error, RefusedError) and not isinstance(membership, Unknown)
+        return SeenBoard(seen=False) if is_missing else Unknown(str(error))
+    return SeenBoard(
+        seen=True,
+        has_policies=None if isinstance(policies, Unknown) else policies,
+        mistakes=board.unread,
+    )

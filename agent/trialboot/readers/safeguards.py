@@ -6,15 +6,18 @@ Each is read separately: one that cannot be read is Unknown, and the others are 
 import os
 import re
 from collections.abc import Iterator
+from functools import partial
 from itertools import pairwise
 from typing import Final
 
-from trialboot.core.doctor.examined import GrubFiles, Room
+from trialboot.core.doctor.cluster import METRICS_SOCKET
+from trialboot.core.doctor.examined import GrubFiles, MetricsSocket, Room
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.regex import regex
 from trialboot.host import efivariables
 from trialboot.host.door import Host
+from trialboot.host.systemd import is_systemd_here, unit_property
 from trialboot.loaders.boot_files import GRUB_CFG
 from trialboot.loaders.one_shots.kexec import against_tools
 
@@ -28,6 +31,7 @@ _RESCUE: Final = (
     "sysinit.target.wants/trialboot-late-start.timer",
 )
 _UNIT_FOLDERS: Final = (_UNITS, "/run/systemd/system", "/usr/lib/systemd/system")
+_INSTALL: Final = regex(r"^(WantedBy|RequiredBy)=(\S+)", re.MULTILINE)
 _GATE: Final = "boot-complete.target.requires/trialboot-boot-check.service"
 _LOCKUPS: Final = ("softlockup_panic", "hung_task_panic")
 _SECTION: Final = regex(r"^### (BEGIN|END) (\S+) ###$", re.MULTILINE)
@@ -115,10 +119,39 @@ def has_gate(host: Host) -> bool:
     return _is_linked(host, _GATE)
 
 
+def read_disabled(host: Host) -> tuple[str, ...]:
+    """Return our installed units that name a target to start them, but are not linked there."""
+    files = (path for folder in _UNIT_FOLDERS for path in host.path(folder).glob("trialboot*"))
+    texts = ((path.name, _text(host, f"/{path.relative_to(host.root)}")) for path in files)
+    links = {
+        name: f"{found[2]}.{'wants' if found[1] == 'WantedBy' else 'requires'}/{name}"
+        for name, text in texts
+        if (found := _INSTALL.search(text))
+    }
+    return tuple(sorted(name for name, link in links.items() if not _is_linked(host, link)))
+
+
+def read_metrics_socket(host: Host) -> MetricsSocket | Unknown | None:
+    """Ask systemd about the metrics socket; None without systemd, or if it is masked or absent."""
+    if not is_systemd_here(host):
+        return None
+    read = partial(unit_property, host, METRICS_SOCKET)
+    try:
+        if read("Unit", "LoadState") in {"masked", "not-found"}:
+            return None
+        return MetricsSocket(
+            is_active=read("Unit", "ActiveState") == "active",
+            is_enabled=read("Unit", "UnitFileState") != "disabled",
+            addresses=tuple(str(address) for _kind, address in read("Socket", "Listen") or ()),
+        )
+    except HostError as error:
+        return Unknown(str(error))
+
+
 def _is_linked(host: Host, link: str) -> bool:
-    path = host.path(f"{_UNITS}/{link}")
+    paths = (host.path(f"{folder}/{link}") for folder in _UNIT_FOLDERS)
     # Links have absolute paths of the host: below another root their targets do not exist.
-    return path.is_symlink() or path.exists()
+    return any(path.is_symlink() or path.exists() for path in paths)
 
 
 def read_kept_by_apt(host: Host, folder: str, file: str) -> str | Unknown | None:

@@ -21,6 +21,7 @@ class DoctorSetting(Word):
     PANIC = "panic"
     WATCHDOG = "watchdog"
     WATCHDOG_IN_INITRD = "watchdog-in-initrd"
+    METRICS = "metrics"
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,8 +46,13 @@ DROP_INS: Final[Mapping[DoctorSetting, DropIn]] = {
         "# An initrd that is built from now on arms the watchdog; systemd has to take it over.\n"
         "SECONDS=120\n",
     ),
+    DoctorSetting.METRICS: DropIn(
+        "/etc/systemd/system/trialboot-metrics.socket.d/50-all-addresses.conf",
+        "[Socket]\nListenStream=\nListenStream=9477\n",
+    ),
 }
-"""The hooks that build initrds read the last one."""
+"""The hooks that build initrds read the third. Fedora and RHEL do not read the first: there it
+only records that `doctor` has added the argument."""
 
 
 def put(host: Host, setting: DoctorSetting) -> bool:

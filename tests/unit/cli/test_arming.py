@@ -16,7 +16,6 @@ from tests.unit.cli.shell import Shell
 from tests.unit.screens.reader import Terminal, as_nobody
 from trialboot.cli import commands as cli
 from trialboot.cli.arming import with_setting
-from trialboot.cli.examination import examine
 from trialboot.config import DISARMED, DROP_INS, PATH, Least, Mode, parse_config
 from trialboot.core.doctor.diagnosis import ROWS
 from trialboot.core.errors import ConfigError, HostError, LoaderError
@@ -136,27 +135,26 @@ def test_a_least_protection_in_a_drop_in_is_not_lowered_in_vain(node: Shell) -> 
     assert not node.host.exists(PATH)
 
 
-def test_doctor_tells_the_level_then_the_worst_and_fits_one_screen(node: Shell) -> None:
+def test_doctor_shows_only_what_blocks_arming_on_such_a_host(node: Shell) -> None:
     raid(node)
     assert node.run("doctor") == 0
     lines = node.out.splitlines()
-    assert lines[:2] == [
-        "protection: none",
-        "  - GRUB cannot write its environment block through md",
-    ]
-    heads = [line for line in lines if not line.startswith(" ")]
-    assert [head.partition(":")[0] for head in heads] == [
-        "protection",
-        "blocks arming",
-        "lowers the protection",
-        "not known",
-        "to know",
-        "fine",
-    ]
-    assert len(lines) <= 40
-    at = lines.index("blocks arming:")
-    assert lines[at + 1].startswith("  one-shot: GRUB cannot write")
-    assert lines[at + 2].startswith("      → mount a plain partition of 1 MiB")
+    assert lines[:2] == ["NOT READY TO ARM: a failed trial could not be undone", ""]
+    assert lines[2].startswith("  problem  one-shot: GRUB cannot write its environment block")
+    assert lines[3].startswith("           → mount a plain partition of 1 MiB")
+    assert "watchdog" not in node.out
+
+
+def test_doctor_knows_whether_the_host_is_armed(node: Shell) -> None:
+    assert node.run("doctor") == 0
+    assert node.out.startswith("READY TO ARM: protection panic-only")
+    assert node.out.endswith("\nRun: trialboot arm\n")
+    assert node.run("arm") == 0
+    assert node.run("doctor") == 0
+    assert node.out.startswith("ARMED: ")
+    node.configure('mode = "armed"\n[boot]\nleast_protection = "full"\n')
+    assert node.run("doctor") == 0
+    assert node.out.startswith("NEEDS YOU: this host is armed, but protection panic-only is below")
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become somebody else")
@@ -185,8 +183,8 @@ def test_doctors_json_has_every_row(node: Shell) -> None:
 
 def test_doctor_tells_what_does_not_lower_the_level_too(node: Shell) -> None:
     node.write("/proc/self/mountinfo", "22 1 8:2 / / rw - xfs /dev/sda2 rw\n")
-    assert node.run("doctor") == 0
-    assert "  note: GRUB does not replay the log of xfs" in node.out
+    assert node.run("doctor", "--verbose") == 0
+    assert "  hint     boot loader: GRUB does not replay the log of xfs" in node.out
 
 
 def test_doctor_tells_scripts_by_its_code_only_if_asked(node: Shell) -> None:
@@ -208,9 +206,9 @@ def test_doctor_says_that_it_is_blind_without_root(
     node.host.path("/boot/grub/grub.cfg").unlink()
     assert node.run("doctor") == 0
     lines = node.out.splitlines()
-    assert lines[0] == "not run as root: some of it is not known (sudo)"
-    assert lines[1] == "protection: not known"
-    assert not any(line.startswith("blocks arming") for line in lines)
+    assert lines[0] == "UNKNOWN: only root can tell whether this host can be armed"
+    assert lines[-1] == "Run: sudo trialboot doctor"
+    assert "problem" not in node.out
 
 
 def test_doctor_writes_nothing(node: Shell) -> None:
@@ -226,7 +224,7 @@ def test_arm_says_what_is_not_protected(node: Shell) -> None:
     assert node.run("arm") == 0
     said = node.err
     assert "protection panic-only" in said
-    assert "  - there is no hardware watchdog: a hang waits for somebody" in said
+    assert "  hang            NO        no hardware watchdog found\n" in said
     assert node.config().mode is Mode.ARMED
 
 
@@ -238,11 +236,9 @@ def test_arm_says_until_when_no_change_is_tried(node: Shell) -> None:
 
 
 def test_arm_says_that_a_host_whose_boot_is_not_known_needs_a_reboot(node: Shell) -> None:
-    assert node.run("arm") == 0
-    assert ("to do: reboot once" in node.err) is bool(examine(node.host).unread_running)
     node.write("/proc/cmdline", "panic=10 typed by hand\n")
     assert node.run("arm") == 0
-    assert "to do: reboot once by hand, with a console in reach: that boot has no way" in node.err
+    assert "→ reboot once by hand, with a console in reach: that boot has no way" in node.err
 
 
 @pytest.mark.parametrize("accept", [[], ["--accept-protection", "userspace-only"]])
@@ -251,7 +247,7 @@ def test_a_host_without_a_one_shot_is_never_armed(node: Shell, accept: list[str]
     assert node.run("arm", *accept) == 74
     said = node.err
     assert "one-shot: GRUB cannot write its environment block through md" in said
-    assert "not armed" in said
+    assert said.startswith("NOT ARMED: ")
     assert not node.host.exists(PATH)
     assert node.asked == []
 
@@ -288,8 +284,8 @@ def test_below_the_least_protection_arming_wants_to_be_told(node: Shell) -> None
     node.configure(ASKING)
     assert node.run("arm") == 74
     said = node.err
-    assert "protection is panic-only, below boot.least_protection «full»" in said
-    assert "«trialboot arm --accept-protection panic-only»" in said
+    assert "NOT ARMED: protection panic-only is below boot.least_protection 'full'" in said
+    assert ": trialboot arm --accept-protection panic-only\n" in said
     assert node.file.read_text() == ASKING
 
 
@@ -305,7 +301,7 @@ def test_what_is_accepted_must_be_reached(node: Shell) -> None:
     node.write("/proc/cmdline", "BOOT_IMAGE=/vmlinuz ro\n")
     node.configure(ASKING)
     assert node.run("arm", "--accept-protection", "panic-only") == 74
-    assert "protection is userspace-only" in node.err
+    assert "protection userspace-only is below" in node.err
     assert node.file.read_text() == ASKING
 
 
@@ -424,8 +420,8 @@ CUSTOM: Final = "source $prefix/custom.cfg\n"
             "set default=1\n",
             "custom.cfg beside /boot/grub/grub.cfg, line 1 overrides the one-shot",
         ),
-        ("w", "menuentry 'W' --id w {\n chainloader /w\n}\n", "«w»: it starts no Linux kernel"),
-        ("g", "menuentry 'G' --id g {\n linux /gone\n}\n", "«g» cannot boot: /gone is neither"),
+        ("w", "menuentry 'W' --id w {\n chainloader /w\n}\n", "'w': it starts no Linux kernel"),
+        ("g", "menuentry 'G' --id g {\n linux /gone\n}\n", "'g' cannot boot: /gone is neither"),
         (
             "d",
             "menuentry 'D' --id d {\n set root=(hd1,1)\n linux /vmlinuz-6.1.0-56-amd64\n}\n",

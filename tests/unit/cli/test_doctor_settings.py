@@ -6,16 +6,27 @@ from typing import Any, Final
 
 import pytest
 
-from tests.unit.boot_hosts import fedora, protected, systemd_boot
+from tests.unit.boot_hosts import (
+    FEDORA_NEW,
+    FEDORA_OLD,
+    MACHINE,
+    controlled_fedora,
+    protected,
+    systemd_boot,
+)
 from tests.unit.cli.shell import Shell
 from tests.unit.loaders.host_folder import PLAIN
+from tests.unit.loaders.machines import of_fedora
 from trialboot.core.errors import HostError
+from trialboot.core.trial.values import Decision, Trial
 from trialboot.loaders.safety_facts import WATCHDOG_IN_INITRD
+from trialboot.writers import store
 from trialboot.writers.dropins import DROP_INS, DoctorSetting
 
 PANIC: Final = DROP_INS[DoctorSetting.PANIC].path
 WATCHDOG: Final = DROP_INS[DoctorSetting.WATCHDOG].path
 EARLY: Final = DROP_INS[DoctorSetting.WATCHDOG_IN_INITRD].path
+METRICS: Final = DROP_INS[DoctorSetting.METRICS].path
 BARE: Final = PLAIN.replace(" panic=10", "")
 
 
@@ -119,13 +130,132 @@ def test_a_setting_stays_where_the_menu_cannot_be_made_without_it(machine: Machi
     assert machine.menu() == PLAIN
 
 
-@pytest.mark.parametrize("make", [fedora, systemd_boot])
-def test_a_command_line_that_is_not_ours_is_proposed_for(shell: Shell, make: Any) -> None:
-    make(shell.root)
+def test_panic_is_left_to_the_operator_with_systemd_boot(shell: Shell) -> None:
+    systemd_boot(shell.root)
     assert shell.run("doctor", "--set", "panic") == 74
     assert "/etc/kernel/cmdline" in shell.err
-    assert "grubby --update-kernel=/boot/vmlinuz-RELEASE --args=panic=10" in shell.err
     assert not shell.host.exists(PANIC)
+
+
+# --- panic= with boot entries -------------------------------------------------------------------
+
+
+class Fedora(Shell):
+    """An armed host with boot entries. Its grubby changes the entries of one kernel file."""
+
+    fails_at = ""
+
+    def __init__(self, root: Path) -> None:
+        super().__init__(root)
+        machine = of_fedora(controlled_fedora(root, "xfs", saved_entry=f"{MACHINE}-{FEDORA_OLD}"))
+        machine.pin()
+        trial = Trial(known_good=machine.boot_set, pinned=True)
+        store.save_decision(self.host, Decision(trial=trial))
+        self.write("/usr/lib/sysimage/rpm/rpmdb.sqlite", "")
+        self.write("/usr/sbin/grubby", "")
+        self.write("/etc/kernel/cmdline", "root=/dev/mapper/fedora-root ro rhgb quiet \n")
+        self.write("/etc/default/grub", 'GRUB_CMDLINE_LINUX="rhgb quiet"\nGRUB_DEFAULT=saved\n')
+
+    def files(self) -> dict[str, str]:
+        entries = (self.root / "boot/loader/entries").iterdir()
+        paths = (*entries, self.root / "etc/default/grub", self.root / "etc/kernel/cmdline")
+        return {path.name: path.read_text() for path in paths}
+
+    def _run(self, argv: Sequence[str], **_: object) -> str:
+        program, kernel, change = argv
+        line = f"linux {kernel.removeprefix('--update-kernel=/boot')}\n"
+        entries = (self.root / "boot/loader/entries").iterdir()
+        matching = [entry for entry in entries if line in entry.read_text()]
+        if program != "grubby" or not matching or line == f"linux /vmlinuz-{self.fails_at}\n":
+            raise HostError("«grubby» exited with 1")
+        option, _equals, argument = change.partition("=")
+        end = {"--args": f" {argument}", "--remove-args": ""}[option]
+        for entry in matching:
+            text = entry.read_text().replace(f" {argument}", "")
+            entry.write_text(text.replace("\ngrub_users", f"{end}\ngrub_users"))
+        return ""
+
+
+def test_panic_reaches_own_entries_and_later_kernels_but_not_the_known_good(
+    tmp_path: Path,
+) -> None:
+    host = Fedora(tmp_path)
+    before = host.files()
+    assert host.run("doctor", "--set", "panic") == 0
+    after = host.files()
+    assert {name for name in after if after[name] == before[name]} == {"trialboot-known-good.conf"}
+    assert after["grub"] == 'GRUB_CMDLINE_LINUX="rhgb quiet panic=10"\nGRUB_DEFAULT=saved\n'
+    assert after["cmdline"].split()[-2:] == ["quiet", "panic=10"]
+    assert host.run("doctor", "--set", "panic") == 0
+    assert "nothing to do" in host.err
+    assert host.run("doctor", "--unset", "panic") == 0
+    assert host.files() == before
+
+
+def test_panic_is_undone_if_grubby_fails_halfway(tmp_path: Path) -> None:
+    host = Fedora(tmp_path)
+    host.fails_at, before = FEDORA_NEW, host.files()
+    assert host.run("doctor", "--set", "panic") == 74
+    assert host.files() == before
+    assert not host.host.exists(PANIC)
+
+
+def test_doctor_advises_nothing_that_a_host_with_boot_entries_refuses(tmp_path: Path) -> None:
+    host = Fedora(tmp_path)
+    assert host.run("doctor", "--verbose") == 0
+    assert "doctor --set panic" in host.out
+    (tmp_path / "usr/sbin/grubby").unlink()
+    assert host.run("doctor", "--verbose") == 0
+    for command in ("update-grub", "update-initramfs", "apt-get", "apt ", "--set panic"):
+        assert command not in host.out
+    assert host.run("doctor", "--set", "panic") == 74
+    assert "«dnf install grubby»" in host.err
+
+
+# --- metrics ------------------------------------------------------------------------------------
+
+
+class Socket(Shell):
+    """A host whose systemd has the metrics socket."""
+
+    state = "active"
+    is_port_taken = False
+
+    def __init__(self, root: Path) -> None:
+        super().__init__(root)
+        self.ran: list[str] = []
+        (root / "run/systemd/system").mkdir(parents=True)
+
+    def _call(self, *words: Any, **_: Any) -> Any:
+        return {"ActiveState": self.state, "Listen": []}.get(words[-1], "")
+
+    def _run(self, argv: Sequence[str], **_: object) -> str:
+        self.ran.append(argv[1])
+        if argv[1] == "start" and self.is_port_taken and self.host.exists(METRICS):
+            raise HostError("Address already in use")
+        return ""
+
+
+def test_metrics_socket_is_restarted_only_if_that_changes_something(tmp_path: Path) -> None:
+    host, restart = Socket(tmp_path), ["daemon-reload", "stop", "start"]
+    assert host.run("doctor", "--set", "metrics") == 0
+    assert host.host.read_text(METRICS).endswith("ListenStream=\nListenStream=9477\n")
+    assert host.run("doctor", "--set", "metrics") == 0
+    assert "nothing to do" in host.err
+    assert host.ran == restart
+    host.state = "failed"
+    assert host.run("doctor", "--set", "metrics") == 0
+    assert host.run("doctor", "--unset", "metrics") == 0
+    assert not host.host.exists(METRICS)
+    assert host.ran == restart * 3
+
+
+def test_metrics_setting_is_undone_if_the_socket_does_not_start(tmp_path: Path) -> None:
+    host = Socket(tmp_path)
+    host.is_port_taken = True
+    assert host.run("doctor", "--set", "metrics") == 74
+    assert not host.host.exists(METRICS)
+    assert host.ran == ["daemon-reload", "stop", "start"] * 2
 
 
 # --- watchdogs ----------------------------------------------------------------------------------

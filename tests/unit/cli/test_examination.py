@@ -2,13 +2,18 @@
 
 import os
 import shutil
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from tests.fakes import kubelet
+from tests.fakes import kubelet, pki
+from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import folder_host
+from tests.system.packages import STARTED_BY_BOOT
+from tests.unit.boot_hosts import protected
+from tests.unit.cli.shell import Shell
 from tests.unit.screens.verdicts import with_an_old_library, with_cilium
 from tests.unit.workers.debian_host import OLD, Debian, debian
 from trialboot.cli.examination import examine
@@ -16,10 +21,10 @@ from trialboot.core.doctor.diagnosis import diagnose
 from trialboot.core.doctor.examined import Examined, Kept, Room, SeenBoard
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.fleet.board import Asked, Membership, Permission
+from trialboot.core.fleet.board import Membership
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision, Trial
-from trialboot.core.words import Answer, Level
+from trialboot.core.words import Level
 from trialboot.workers import snapshot
 from trialboot.writers import store
 from trialboot.writers.vault import bootsets
@@ -140,21 +145,38 @@ def test_programs_that_no_kernel_can_be_asked_about_are_told(tmp_path: Path) -> 
     assert look(host).untried.startswith("3 of 4 objects could not be tried: bpf_lxc.o, ")
 
 
-# --- the fleet's board: no request is sent for it ------------------------------------------------
+def test_unit_without_its_link_is_disabled(tmp_path: Path) -> None:
+    host = debian(tmp_path)
+    for unit in (Path(__file__).parents[3] / "systemd").glob("trialboot*"):
+        if unit.suffix != ".example":
+            host.write(f"/usr/lib/systemd/system/{unit.name}", unit.read_text())
+    assert set(look(host).disabled) == STARTED_BY_BOOT
+    host.write("/etc/systemd/system/multi-user.target.wants/trialbootd.service", "")
+    host.write("/usr/lib/systemd/system/sysinit.target.wants/trialboot-mark.service", "")
+    enabled = {"trialbootd.service", "trialboot-mark.service"}
+    assert set(look(host).disabled) == STARTED_BY_BOOT - enabled
 
 
-AT = "2026-12-18T18:31:10Z"
-AWAY = Asked(at=AT, permission=Permission(answer=Answer.AWAY, why="no answer"))
-WAIT = Asked(at=AT, permission=Permission(answer=Answer.WAIT, why="worker-1 tries it first"))
+# --- the rollout board ---------------------------------------------------------------------------
+
+
+@pytest.fixture(scope="module")
+def keys(tmp_path_factory: pytest.TempPathFactory) -> pki.PKI:
+    return pki.make(tmp_path_factory.mktemp("pki"))
 
 
 @pytest.fixture
-def node(tmp_path: Path) -> Debian:
-    """Give a host with a kubelet's credential for an API server that does not exist."""
-    host = debian(tmp_path)
-    cluster = {"server": "https://127.0.0.1:1", "certificate-authority-data": "AAAA"}
-    kubelet.write(host.host, cluster=cluster, user={"token": "t"})
-    return host
+def server(keys: pki.PKI) -> Iterator[ApiServer]:
+    with ApiServer(keys) as api_server:
+        api_server.add_node("node-a")
+        yield api_server
+
+
+@pytest.fixture
+def node(tmp_path: Path, keys: pki.PKI, server: ApiServer) -> Debian:
+    """Give a host with a kubelet's credential for the API server."""
+    kubelet.install(tmp_path, keys, server.url)
+    return debian(tmp_path)
 
 
 def test_a_host_without_a_credential_asks_no_board(tmp_path: Path) -> None:
@@ -169,26 +191,60 @@ def test_a_node_that_asks_no_board_has_none(node: Debian, text: str) -> None:
     assert examine(node.host).board is None
 
 
-def test_a_node_that_has_never_looked_knows_no_board(node: Debian) -> None:
-    assert examine(node.host).board == SeenBoard(seen=False)
+def test_board_is_found_as_soon_as_it_is_applied(node: Debian, server: ApiServer) -> None:
+    assert look(node).board == SeenBoard(seen=False)
+    server.add_board()
+    assert look(node).board == SeenBoard(seen=True, has_policies=True)
+    assert server.writes == []
+    assert not node.host.exists(store.STATE)
 
 
-def test_what_the_node_remembers_is_told(node: Debian) -> None:
+def test_deleted_board_is_gone_whatever_the_node_remembers(
+    node: Debian, server: ApiServer
+) -> None:
     store.save(node.host, store.MEMBERSHIP, Membership(seen=True))
-    assert examine(node.host).board == SeenBoard(seen=True)
-    store.save(node.host, store.MEMBERSHIP, Membership(seen=True, has_policies=False))
-    assert examine(node.host).board == SeenBoard(seen=True, has_policies=False)
-    store.save(node.host, store.MEMBERSHIP, Membership(seen=True))
-    store.save(node.host, store.ASKED, AWAY)
-    assert examine(node.host).board == SeenBoard(seen=True, trouble="no answer")
-    store.save(node.host, store.ASKED, WAIT)
-    assert examine(node.host).board == SeenBoard(seen=True)
+    server.add_board()
+    server.cluster.board = None
+    assert look(node).board == SeenBoard(seen=False)
 
 
-def test_a_record_that_is_not_understood_is_no_answer(node: Debian) -> None:
+def test_mistakes_in_the_boards_settings_are_read(node: Debian, server: ApiServer) -> None:
+    server.add_board({"soak": "an hour"})
+    board = look(node).board
+    assert isinstance(board, SeenBoard)
+    assert board.mistakes == (
+        "soak: «an hour» is not a duration such as 1h30m, so one day is used",
+    )
+
+
+def test_silent_server_is_never_taken_for_a_missing_board(node: Debian, server: ApiServer) -> None:
+    server.refuse_connections()
+    assert isinstance(look(node).board, Unknown)
     store.save(node.host, store.MEMBERSHIP, Membership(seen=True))
-    node.write(store.ASKED, "garbage")
-    assert examine(node.host).board == SeenBoard(seen=True)
+    board = look(node).board
+    assert isinstance(board, SeenBoard)
+    assert "did not answer" in board.trouble
+
+
+def test_lost_right_to_read_a_known_board_is_trouble(node: Debian) -> None:
+    store.save(node.host, store.MEMBERSHIP, Membership(seen=True))
+    board = look(node).board
+    assert isinstance(board, SeenBoard)
+    assert "nodes have no right to read" in board.trouble
+
+
+def test_unreadable_record_does_not_count_as_no_board(node: Debian) -> None:
     for path in (store.MEMBERSHIP, f"{store.STATE}/copies/fleet.json"):
         node.write(path, "garbage")
-    assert isinstance(examine(node.host).board, Unknown)
+    assert isinstance(look(node).board, Unknown)
+
+
+def test_arm_shows_the_board_and_has_the_daemon_poll_it(
+    tmp_path: Path, keys: pki.PKI, server: ApiServer
+) -> None:
+    shell = Shell(protected(tmp_path))
+    kubelet.install(tmp_path, keys, server.url)
+    server.add_board()
+    assert shell.run("arm") == 0
+    assert "fleet: the nodes take turns on the rollout board" in shell.err
+    assert shell.asked == ["Reload", "LookAtBoard"]

@@ -109,5 +109,5 @@ def test_arm_says_that_the_known_good_is_provisional(
     host.write("/etc/grub.d/09_trialboot", "#!/bin/sh\n").chmod(0o755)
     assert commands.main(["arm"], host.host) == 0
     said = " ".join(capsys.readouterr().err.split())
-    assert f"the first known-good is provisional: {OLD} runs, but has never booted" in said
+    assert f"known-good: the first one is provisional: {OLD} runs, but has never booted" in said
     assert "reboot once" not in said

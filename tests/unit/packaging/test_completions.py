@@ -21,7 +21,7 @@ def test_the_completions_are_those_of_the_parser() -> None:
     [
         (["ho"], "hold"),
         (["next", "--e"], "--exit-code"),
-        (["doctor", "--set", ""], "panic watchdog watchdog-in-initrd"),
+        (["doctor", "--set", ""], "panic watchdog watchdog-in-initrd metrics"),
         (["hold", "--until", "2d", "--y"], "--yes"),
         (["drill", "p"], "panic"),
         (["report", "--output", str(BASH)[:-3]], str(BASH)),

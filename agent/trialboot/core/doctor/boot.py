@@ -16,6 +16,7 @@ from trialboot.core.doctor.examined import (
     mebibytes,
     note,
     unknown,
+    warning,
 )
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import GRUB_BLS, KNOWN_GOOD, SAVED, SYSTEMD_BOOT, Menu
@@ -125,7 +126,7 @@ def known_good(host: Examined) -> DoctorRow:
     if kept is None and host.uncontrolled:
         return note("none: it needs a boot loader that trialboot can write")
     if kept is None or not kept.pinned:
-        return _against_keeping(host) or _not_kept(kept)
+        return _against_keeping(host) or _not_kept(host, kept)
     return _pinned(host, kept)
 
 
@@ -139,7 +140,7 @@ def _pinned(host: Examined, kept: Kept) -> DoctorRow:
         remedy = "systemctl restart trialbootd: it repairs what it can, or says why not"
         return lowers(text, remedy)
     if host.provisional:
-        return note(f"provisional, and kept: {host.provisional}")
+        return note(f"provisional, and kept: {host.provisional}", is_prominent=True)
     return fine(f"{kept.release} is proven and kept, and its hashes match")
 
 
@@ -153,16 +154,19 @@ def _against_keeping(host: Examined) -> DoctorRow | None:
         text = f"no boot set of this host can be read, so none can be kept: {host.unread_wanted}"
         return blocks(text, "«trialboot next --now» reads them again")
     text = f"none: what runs now cannot be kept: {host.unread_running}"
-    return note(text, FIRST_REBOOT)
+    return warning(text, FIRST_REBOOT)
 
 
-def _not_kept(kept: Kept | None) -> DoctorRow:
+def _not_kept(host: Examined, kept: Kept | None) -> DoctorRow:
     """Describe a host on which nothing is kept yet, but can be."""
+    remedy = "" if host.is_armed else "trialboot arm"
+    if host.provisional:
+        return note(f"the first one is provisional: {host.provisional}", is_prominent=True)
     if kept is None:
-        text = "none yet: on an armed host, what runs earns it with the next sound verdict"
-        return note(text, "trialboot arm, if this host is not armed yet")
-    text = f"{kept.release} has proven itself and is not kept"
-    return note(text, "trialboot arm: it is kept while the host is armed")
+        text = "none yet: an armed host keeps what runs after the next sound verdict"
+    else:
+        text = f"{kept.release} has proven itself and is not kept yet"
+    return note(text, remedy)
 
 
 # --- the menu -----------------------------------------------------------------------------------
@@ -199,6 +203,8 @@ def _entry(host: Examined, menu: Menu) -> DoctorRow:
     if menu.known_good != kept.fingerprint or not menu.entries:
         text = "the menu has no entry for the known-good"
         return lowers(text, "systemctl restart trialbootd: it installs the entry again")
+    if menu.loader == GRUB_BLS:
+        return fine("in the menu")  # the machine id decides the order, as the loader's notes say
     first = min(menu.entries, key=lambda entry: entry.place)
     if menu.default_spec == SAVED and first.id != KNOWN_GOOD:
         return lowers(f"«{first.title}» comes before it", "update-grub")
@@ -216,6 +222,13 @@ def default(host: Examined) -> DoctorRow | None:
         return blocks(text, remedy)
     if set_elsewhere := _against_other_defaults(host.grub, menu):
         return set_elsewhere
+    if menu.loader == GRUB_BLS and menu.default_spec != SAVED:
+        text = f"GRUB_DEFAULT is «{menu.default_spec}», not saved"
+        return blocks(text, f"set GRUB_DEFAULT=saved in /etc/default/grub; {_make_menu(menu)}")
+    return _pinned_default(host, menu)
+
+
+def _pinned_default(host: Examined, menu: Menu) -> DoctorRow:
     is_pinned = menu.known_good and host.grub is not None
     if is_pinned and menu.default_spec != SAVED:
         text = f"GRUB_DEFAULT is «{menu.default_spec}», not saved"
@@ -230,13 +243,18 @@ def _against_other_defaults(grub: GrubFiles | Unknown | None, menu: Menu) -> Doc
     """Return what sets another default after us, so that GRUB would not follow ours."""
     if menu.sets_default:
         text = f"{menu.sets_default} overrides the one-shot: no change can be tried"
-        remedy = "remove «set default» there, and name the entry in GRUB_DEFAULT; update-grub"
-        return blocks(text, remedy)
+        remedy = "remove «set default» there, and name the entry in GRUB_DEFAULT"
+        return blocks(text, f"{remedy}; {_make_menu(menu)}")
     if isinstance(grub, GrubFiles) and grub.other_default:
         file = grub.other_default[0]
         text = f"{file} sets GRUB_DEFAULT or GRUB_SAVEDEFAULT after trialboot.cfg"
         return blocks(text, f"remove it from {file} and run update-grub")
     return None
+
+
+def _make_menu(menu: Menu) -> str:
+    """Return the command that regenerates this menu."""
+    return "grub2-mkconfig -o /boot/grub2/grub.cfg" if menu.loader == GRUB_BLS else "update-grub"
 
 
 def entries(host: Examined) -> DoctorRow | None:
@@ -284,7 +302,8 @@ def room_in_boot(host: Examined) -> DoctorRow:
     free, needed = mebibytes(host.boot.free), mebibytes(host.boot.needed)
     text = f"{free} free, a boot set takes {needed}"
     if host.boot.free < max(host.boot.needed, ALMOST_FULL):
-        return lowers(text, "apt-get autoremove --purge, or «/boot is full» in by-hand.md")
+        remove = "remove old kernels" if host.rpm else "apt-get autoremove --purge"
+        return lowers(text, f"{remove}, or see «/boot is full» in by-hand.md")
     return fine(text)
 
 

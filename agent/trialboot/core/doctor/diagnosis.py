@@ -9,7 +9,7 @@ from functools import partial
 from typing import Final
 
 from trialboot.core.dataclass import dataclass
-from trialboot.core.doctor import boot, crashes, host
+from trialboot.core.doctor import boot, cluster, crashes, host, updates
 from trialboot.core.doctor.examined import DoctorRow, Examined, Severity
 from trialboot.core.facts import Unknown
 from trialboot.core.protection import Protection
@@ -39,10 +39,13 @@ ROWS: Final[Mapping[str, Callable[[Examined], DoctorRow | None]]] = {
     "room in /": host.room_in_root,
     "boot-complete.target": host.boot_complete,
     "autoremove": host.autoremove,
+    "kernel updates": updates.kernel_updates,
     "daemon": host.daemon,
+    "units": host.units,
     "state file": host.state_file,
     "installed files": host.installed_files,
-    "fleet": host.fleet,
+    "fleet": cluster.fleet,
+    "metrics": cluster.metrics,
     "kexec": boot.kexec,
     "Secure Boot": boot.secure_boot,
     "rpm host": boot.rpm_host,
@@ -52,7 +55,9 @@ _WITHOUT_TRIALS: Final = frozenset({
     "boot loader",
     "contract",
     "room in /",
+    "kernel updates",
     "daemon",
+    "metrics",
     "state file",
     "installed files",
 })  # fmt: skip
@@ -71,6 +76,12 @@ class Diagnosis:
     rows: tuple[DoctorRow, ...]
     """The worst first."""
     as_root: bool = True
+    is_armed: bool = False
+    least: Level = Level.USERSPACE_ONLY
+    """The configured `boot.least_protection`."""
+    is_invalid: bool = False
+    """The configuration has a mistake."""
+    has_daemon: bool = True
 
     @property
     def blocking(self) -> tuple[DoctorRow, ...]:
@@ -91,6 +102,10 @@ def diagnose(examined: Examined) -> Diagnosis:
         notes=protection.notes if isinstance(protection, Protection) else (),
         rows=tuple(sorted(rows, key=lambda row: order.index(row.severity))),
         as_root=examined.as_root,
+        is_armed=examined.is_armed,
+        least=examined.least,
+        is_invalid=bool(examined.invalid),
+        has_daemon=not examined.daemon,
     )
 
 

@@ -6,11 +6,12 @@ from typing import Final, NamedTuple
 from trialboot.core.architecture import X86_64, Architecture
 from trialboot.core.bootset import Fingerprint
 from trialboot.core.dataclass import dataclass
-from trialboot.core.facts import Keepers, Unknown
+from trialboot.core.facts import Keepers, Package, Unknown
 from trialboot.core.language import Word
 from trialboot.core.loaders.menu import Menu
 from trialboot.core.protection import Protection
 from trialboot.core.timestamp import Timestamp
+from trialboot.core.words import Level
 
 ALMOST_FULL: Final = 64 << 20
 """Bytes. With less room than this, the host may soon fail to store decisions."""
@@ -35,12 +36,19 @@ class DoctorRow(NamedTuple):
     """A command or an edit; empty if there is nothing to do."""
     subject: str = ""
     """A key of `diagnosis.ROWS`. `diagnose` fills it in, not the judging function."""
+    brief: str = ""
+    """What the table of failures shows instead of a remedy that is too long for it."""
+    is_prominent: bool = False
+    """The screen shows this row without --verbose, although it does not lower the protection."""
+    is_warning: bool = False
+    """A note about something that does not work."""
 
 
 blocks: Final = partial(DoctorRow, Severity.BLOCKS)
 lowers: Final = partial(DoctorRow, Severity.LOWERS)
 unknown: Final = partial(DoctorRow, Severity.UNKNOWN)
 note: Final = partial(DoctorRow, Severity.NOTE)
+warning: Final = partial(note, is_prominent=True, is_warning=True)
 fine: Final = partial(DoctorRow, Severity.FINE)
 
 
@@ -125,18 +133,51 @@ class Watchdogs:
     """The initrd of the next boot arms it."""
     asked_early: bool = False
     """The operator has asked for the initrd to arm it."""
+    asked_runtime: bool = False
+    """`doctor --set watchdog` has written its file."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SeenBoard:
-    """What this node remembers of the rollout board."""
+    """The rollout board, as this node finds it now."""
 
     seen: bool
-    """The board existed when this node last checked."""
+    """The board exists; with `trouble`, it existed when the daemon last checked."""
     trouble: str = ""
-    """Why the last request in this boot got no answer; empty if it got one."""
+    """Why it cannot be read; empty if it can."""
     has_policies: bool | None = None
     """Whether the API server can keep a node from writing for others; None if not known."""
+    mistakes: tuple[str, ...] = ()
+    """As `Board.unread`."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MetricsSocket:
+    """The socket unit that serves the metrics."""
+
+    is_active: bool
+    is_enabled: bool
+    addresses: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AptKernels:
+    """The kernel packages of a host with dpkg, metapackages included."""
+
+    running: str
+    """The release of the running kernel."""
+    installed: tuple[Package, ...]
+    held: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DnfKernels:
+    """What may keep dnf from installing a kernel."""
+
+    running: str
+    """The release of the running kernel."""
+    excluded: tuple[str, ...]
+    """The patterns of package names that dnf.conf excludes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -153,6 +194,11 @@ class Examined:
     """All facts about a host. Each part that could not be read is Unknown."""
 
     as_root: bool
+    is_armed: bool = False
+    least: Level = Level.USERSPACE_ONLY
+    """The configured `boot.least_protection`."""
+    is_node: bool = False
+    """This host has a credential for a cluster, and is configured to use it."""
     architecture: Architecture = X86_64
     has_units: bool = True
     """Whether systemd has our units: an installation by pip alone has none."""
@@ -200,7 +246,15 @@ class Examined:
     kexec: tuple[str, ...]
     """Why a reboot may bypass the boot loader."""
     rpm: bool
-    """Kernels are rpm packages and grubby writes entries: this is untried on a real host."""
+    """Kernels are rpm packages: this is untried on a real host."""
+    has_grubby: bool = False
+    has_dracut: bool = False
+    kernels: AptKernels | DnfKernels | Unknown | None = None
+    """None without a package manager that is understood."""
+    disabled: tuple[str, ...] = ()
+    """Our units that a boot should start, and that are not enabled."""
+    metrics: MetricsSocket | Unknown | None = None
+    """None without systemd or our units, and if the operator has masked the socket."""
     daemon: str
     """Why the daemon does not answer; empty if it does."""
     state_age: float | Unknown

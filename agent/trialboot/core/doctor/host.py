@@ -13,6 +13,7 @@ from trialboot.core.doctor.examined import (
     mebibytes,
     note,
     unknown,
+    warning,
 )
 from trialboot.core.doctor.safety import (
     against_early,
@@ -21,16 +22,20 @@ from trialboot.core.doctor.safety import (
     against_watchdog,
 )
 from trialboot.core.facts import Unknown
+from trialboot.core.loaders.menu import GRUB_BLS, SYSTEMD_BOOT, Menu
 
-_SET_PANIC: Final = "trialboot doctor --set panic (a changed command line: it will be a trial)"
 _SET_WATCHDOG: Final = "trialboot doctor --set watchdog"
-_SET_EARLY: Final = "trialboot doctor --set watchdog-in-initrd (a changed initrd: a trial)"
+_SET_EARLY: Final = "trialboot doctor --set watchdog-in-initrd"
 _STALE_SECONDS: Final = 3600.0
 """The age in seconds at which the state file is stale. The daemon rewrites it after each verdict,
 every ten minutes by default."""
-_APPLY_BOARD: Final = (
-    "if you want that: kubectl apply -f fleet.yaml (installed with the documentation)"
-)
+_JUDGED_ELSEWHERE: Final = frozenset({
+    "trialboot-standstill.service",
+    "trialboot-late-start.timer",
+    "trialboot-boot-check.service",
+    "trialboot-metrics.socket",
+})  # fmt: skip
+"""The units that have rows of their own."""
 
 
 def _judge(against: tuple[str, ...], good: str, remedy: str, fact: object) -> DoctorRow:
@@ -44,7 +49,20 @@ def _judge(against: tuple[str, ...], good: str, remedy: str, fact: object) -> Do
 def panic(which: str, host: Examined) -> DoctorRow:
     """Judge whether a panic of the `running` or the `next` kernel ends in a reset."""
     command_line = host.running if which == "running" else host.following
-    return _judge(against_panic(which, command_line), "panic= is set", _SET_PANIC, command_line)
+    against = against_panic(which, command_line)
+    return _judge(against, "panic= is set", _set_panic(host), command_line)
+
+
+def _set_panic(host: Examined) -> str:
+    """Return the next step to get panic= onto the running command line."""
+    loader = host.menu.loader if isinstance(host.menu, Menu) else ""
+    if not against_panic("next", host.following):
+        return "set from the next boot on"
+    if loader == SYSTEMD_BOOT:
+        return "add panic=10 to /etc/kernel/cmdline: see by-hand.md"
+    if loader == GRUB_BLS and not host.has_grubby:
+        return "install grubby, then run doctor again"
+    return "trialboot doctor --set panic"
 
 
 def hardware_watchdog(host: Examined) -> DoctorRow:
@@ -52,19 +70,19 @@ def hardware_watchdog(host: Examined) -> DoctorRow:
     identities = host.watchdogs.identities
     good = "" if isinstance(identities, Unknown) else ", ".join(identities)
     remedy = (
-        "switch the board's watchdog on in the firmware's set-up, and load its module "
-        f"({host.architecture.watchdogs}); softdog does not count. Ubuntu blacklists these "
-        "modules: load it with modprobe, and let «doctor --set watchdog» and «--set "
-        "watchdog-in-initrd» load it at each boot"
+        "enable it in the firmware's setup, if it has one, and load its driver "
+        f"({host.architecture.watchdogs}); softdog does not count: see arming.md"
     )
-    return _judge(against_watchdog(identities), good, remedy, identities)
+    row = _judge(against_watchdog(identities), good, remedy, identities)
+    return row._replace(brief="no hardware watchdog found")
 
 
 def runtime_watchdog(host: Examined) -> DoctorRow:
     """Judge whether systemd arms the watchdog. If not, an initrd does not arm it either."""
     seconds = host.watchdogs.runtime
     good = "" if isinstance(seconds, Unknown) else _describe_timeout(seconds)
-    return _judge(against_runtime(seconds), good, _if_watchdog(host, _SET_WATCHDOG), seconds)
+    remedy = "systemctl daemon-reexec" if host.watchdogs.asked_runtime else _SET_WATCHDOG
+    return _judge(against_runtime(seconds), good, _if_watchdog(host, remedy), seconds)
 
 
 def _describe_timeout(seconds: float) -> str:
@@ -79,12 +97,14 @@ def _if_watchdog(host: Examined, command: str) -> str:
 def early_watchdog(host: Examined) -> DoctorRow:
     """Judge whether a hang before systemd runs ends in a reset."""
     early = host.watchdogs.early
-    remedy = (
-        "update-initramfs -u -k all, or dracut -f --regenerate-all (a changed initrd: a trial)"
-        if host.watchdogs.asked_early
-        else _if_watchdog(host, _SET_EARLY)
-    )
+    rebuild = rebuild_initrds(has_dracut=host.has_dracut)
+    remedy = rebuild if host.watchdogs.asked_early else _if_watchdog(host, _SET_EARLY)
     return _judge(against_early(early), "armed there", remedy, early)
+
+
+def rebuild_initrds(*, has_dracut: bool) -> str:
+    """Return the command that rebuilds all initrds."""
+    return "dracut -f --regenerate-all" if has_dracut else "update-initramfs -u -k all"
 
 
 def reboot_watchdog(host: Examined) -> DoctorRow:
@@ -133,7 +153,7 @@ def drill(host: Examined) -> DoctorRow | None:
     text = f"{last.at[:10]}: {last.text}"
     if last.survived:
         return fine(text)
-    return note(text, "trialboot drill, once that is repaired")
+    return warning(text, "trialboot drill, once that is repaired")
 
 
 def contract(host: Examined) -> DoctorRow | None:
@@ -141,7 +161,7 @@ def contract(host: Examined) -> DoctorRow | None:
     if host.no_trial is None:
         return None
     if host.no_trial:
-        return note(f"no change is tried yet: {host.no_trial}")
+        return note(f"no change is tried yet: {host.no_trial}", is_prominent=True)
     return fine("a trial can be judged")
 
 
@@ -156,8 +176,9 @@ def rehearsal(host: Examined) -> DoctorRow | None:
     guest = host.architecture.guest
     if not guest.qemu:
         return note(f"off: not possible on {host.architecture.name} yet")
-    text = "off: QEMU is not installed (124 MB on Debian 12)"
-    return note(text, "" if host.rpm else f"apt install {guest.package}")
+    if host.rpm:
+        return note("off: QEMU is not installed")
+    return note("off: QEMU is not installed (124 MB on Debian 12)", f"apt install {guest.package}")
 
 
 def room_in_root(host: Examined) -> DoctorRow:
@@ -208,6 +229,15 @@ def daemon(host: Examined) -> DoctorRow:
     return lowers(text, _enable(host, "--now trialbootd.service"))
 
 
+def units(host: Examined) -> DoctorRow | None:
+    """Judge whether each boot starts our units: a preset may have left them disabled."""
+    if not host.has_units or host.daemon:
+        return None  # the row of the daemon says what to do first
+    if names := [name for name in host.disabled if name not in _JUDGED_ELSEWHERE]:
+        return lowers("some are not enabled", f"systemctl enable {' '.join(names)}")
+    return fine("each boot starts them")
+
+
 def installed_files(host: Examined) -> DoctorRow | None:
     """Judge whether units and hooks installed without a package match this build."""
     if host.is_current is None:
@@ -216,7 +246,7 @@ def installed_files(host: Examined) -> DoctorRow | None:
         return unknown(host.is_current.why)
     if host.is_current:
         return fine("units and hooks are those of this build")
-    return note("units and hooks are those of another build", "trialboot install")
+    return warning("units and hooks are those of another build", "trialboot install")
 
 
 def state_file(host: Examined) -> DoctorRow:
@@ -226,21 +256,3 @@ def state_file(host: Examined) -> DoctorRow:
         return unknown(age.why, remedy)
     text = f"{age / 60:.0f} min old"
     return note(text, remedy) if age > _STALE_SECONDS else fine(text)
-
-
-def fleet(host: Examined) -> DoctorRow | None:
-    """Judge whether the rollout board is there for this node. Without it, nothing is wrong."""
-    board = host.board
-    if board is None:
-        return None
-    if isinstance(board, Unknown):
-        return unknown(board.why)
-    if not board.seen:
-        text = "this cluster has no rollout board: each node tries a change without the others"
-        return note(text, _APPLY_BOARD)
-    if board.trouble:
-        return note(f"no answer, so no change is tried here: {board.trouble}")
-    if board.has_policies is False:
-        text = "any node could write for others: Kubernetes before 1.30 has no admission policies"
-        return note(text, "after an upgrade to 1.30: kubectl apply -f fleet.yaml")
-    return fine("the nodes of this cluster take turns")

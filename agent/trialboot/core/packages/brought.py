@@ -21,7 +21,7 @@ _KERNEL_PART: Final = regex(
 """The boot packages that are released with each kernel, metapackages included."""
 _METAPACKAGE: Final = regex(
     r"linux-image-(?!unsigned-\d|uc-\d|.*-(dbg|dbgsym|template)$)[a-z].*"
-    r"|(proxmox|pve)-kernel-\d+\.\d+"
+    r"|linux-image-\d+\.\d+-[a-z][a-z0-9-]*(?<!-dbg)|(proxmox|pve)-kernel-\d+\.\d+"
 )
 _RPM_ARCHITECTURES: Final = frozenset({"aarch64", "i686", "noarch", "x86_64"})
 """Architecture names that rpm uses and dpkg does not."""
@@ -118,7 +118,7 @@ def _for_kernel(run: Transaction, kernels: Sequence[PackageChange], release: str
         # `before` is the oldest kernel, which installonly_limit has removed: it stays removed.
         return Brought(run=run, undo=_remove_by_dnf(kernels))
     changes = _changes(run)
-    if any(row.after and is_metapackage(row.name) for row in changes):
+    if any(r.after and is_metapackage(r.name) and r not in kernels for r in changes):
         return Brought(run=run)
     # It may sort above all later kernels. Unlike apt, dpkg never removes more than it is told.
     undo = f"dpkg --remove {' '.join(r.name for r in changes if r.after and release in r.name)}"

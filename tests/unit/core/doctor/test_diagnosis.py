@@ -8,87 +8,41 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from tests.unit.core.doctor.hosts import (
+    BARE,
+    DOGS,
+    DRILLED,
+    GOOD,
+    GRUB,
+    HOSTS,
+    LOOPBACK,
+    MENU,
+    ODD,
+    OURS,
+    SAFETY_FACTS,
+    WELL,
+    WHY,
+)
 from trialboot.core.architecture import architecture_of
-from trialboot.core.bootset import Fingerprint
 from trialboot.core.doctor.diagnosis import ROWS, against_arming, diagnose
 from trialboot.core.doctor.examined import (
     BootOrder,
     Examined,
-    GrubFiles,
     Instead,
-    Kept,
-    LastDrill,
     Room,
     SeenBoard,
     Severity,
-    Watchdogs,
 )
+from trialboot.core.doctor.recovery import SUBJECTS, recoveries
 from trialboot.core.doctor.safety import (
-    ENVIRONMENT_BLOCK,
     SafetyFacts,
     against_environment_block,
     protection,
 )
-from trialboot.core.facts import EntryId, Keepers, Unknown
-from trialboot.core.loaders.menu import GRUB_BLS, KNOWN_GOOD, SAVED, SYSTEMD_BOOT, Menu, MenuEntry
+from trialboot.core.facts import Keepers, Unknown
+from trialboot.core.loaders.menu import GRUB_BLS, SYSTEMD_BOOT
 from trialboot.core.protection import Protection, against_least, is_below
 from trialboot.core.words import Level
-
-GIB: Final = 1 << 30
-WHY: Final = Unknown("it cannot be read")
-GOOD: Final = Kept(fingerprint=Fingerprint("good"), release="6.1", pinned=True)
-OURS: Final = MenuEntry(id=KNOWN_GOOD, title="trialboot: known-good", place=(0,))
-HOSTS: Final = MenuEntry(id=EntryId("debian"), title="Debian", place=(1,))
-ODD: Final = replace(HOSTS, title="Tuned", doubt="two of them")
-MENU: Final = Menu(
-    entries=(OURS, HOSTS),
-    default_spec=SAVED,
-    saved=KNOWN_GOOD,
-    known_good="good",
-    host_default="0",
-)
-BARE: Final = Menu(entries=(replace(HOSTS, place=(0,)),), default_spec="0")
-GRUB: Final = GrubFiles(script=True, before_ours=(), other_default=(), waits=False, password=False)
-SAFETY_FACTS: Final = SafetyFacts(
-    carrier=ENVIRONMENT_BLOCK,
-    against_once=(),
-    running="ro panic=10",
-    following="ro panic=10",
-    watchdogs=("iTCO_wdt",),
-    watchdog_seconds=60.0,
-    early_watchdog=True,
-)
-DOGS: Final = Watchdogs(
-    identities=("iTCO_wdt",), runtime=60.0, reboot=600.0, early=True, asked_early=True
-)
-DRILLED: Final = LastDrill(
-    at="2026-01-01T12:00:00Z", survived=True, text="this host survives a panic: back after 143 s"
-)
-WELL: Final = Examined(
-    keepers=Keepers(pstore="erst"),
-    as_root=True,
-    menu=MENU,
-    uncontrolled="",
-    protection=protection(SAFETY_FACTS),
-    kept=GOOD,
-    running="ro panic=10",
-    following="ro panic=10",
-    watchdogs=DOGS,
-    grub=GRUB,
-    lockups=(("softlockup_panic", 1),),
-    boot=Room(free=GIB, needed=100 << 20),
-    root=Room(free=GIB, needed=0),
-    rescue=(),
-    gate=True,
-    autoremove="6.1",
-    secure_boot=False,
-    kexec=(),
-    rpm=False,
-    daemon="",
-    state_age=60.0,
-    rehearses=True,
-    drill=DRILLED,
-)
 
 UNREAD: Final = {"unread_running": "no kernel", "unread_wanted": "no kernel"}
 
@@ -111,6 +65,10 @@ def order(**other: Any) -> dict[str, Any]:
 
 def board(**other: Any) -> dict[str, Any]:
     return {"board": SeenBoard(**{"seen": True, **other})}
+
+
+def socket(**other: Any) -> dict[str, Any]:
+    return {"metrics": replace(LOOPBACK, **other), "is_node": True}
 
 
 def kept(**other: Any) -> dict[str, Any]:
@@ -136,8 +94,10 @@ def test_a_host_that_is_only_observed_is_not_advised_to_prepare_for_trials() -> 
         "boot loader",
         "contract",
         "room in /",
+        "kernel updates",
         "daemon",
         "state file",
+        "metrics",
     }
 
 
@@ -193,7 +153,8 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
         (UNREAD, Severity.FINE, "its hashes match"),
         ({"provisional": "it has never booted"}, Severity.NOTE, "provisional, and kept: it has"),
         ({"kept": WHY}, Severity.UNKNOWN, "cannot be read"),
-        (kept(pinned=False), Severity.NOTE, "not kept"),
+        (kept(pinned=False), Severity.NOTE, "not kept yet → trialboot arm"),
+        ({"kept": None, "provisional": "never"}, Severity.NOTE, "first one is provisional: never"),
         (kept(damage=WHY), Severity.UNKNOWN, "intact is not known"),
         (kept(damage=("vmlinuz is gone",)), Severity.LOWERS, "vmlinuz is gone"),
     ],
@@ -209,6 +170,7 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
         (menu(entries=()), Severity.LOWERS, "no entry"),
         ({"grub": None}, Severity.FINE, "before all others"),
         (menu(entries=(replace(OURS, place=(2,)), HOSTS)), Severity.LOWERS, "«Debian» comes"),
+        (menu(loader=GRUB_BLS, entries=(replace(OURS, place=(2,)), HOSTS)), Severity.FINE, "menu"),
     ],
     "default": [
         ({"menu": WHY}, None, ""),
@@ -216,6 +178,8 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
         (grub(other_default=("/etc/default/grub.d/z.cfg",)), Severity.BLOCKS, "z.cfg"),
         (menu(sets_default="custom.cfg, line 1"), Severity.BLOCKS, "line 1 overrides"),
         (menu(default_spec="0"), Severity.BLOCKS, "not saved"),
+        (menu(loader=GRUB_BLS, default_spec="0"), Severity.BLOCKS, "; grub2-mkconfig -o /boot/"),
+        (menu(loader=GRUB_BLS, sets_default="custom.cfg"), Severity.BLOCKS, "; grub2-mkconfig"),
         (menu(saved="debian"), Severity.NOTE, "«debian»"),
         ({"menu": BARE}, Severity.FINE, "the host's own"),
         ({"grub": None, "menu": replace(MENU, loader=SYSTEMD_BOOT)}, Severity.FINE, "known-good"),
@@ -236,16 +200,25 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
     "room in /boot": [
         ({"boot": WHY}, Severity.UNKNOWN, "cannot be read"),
         ({"boot": Room(free=99 << 20, needed=100 << 20)}, Severity.LOWERS, "99 MiB free"),
+        ({"boot": Room(free=0, needed=0), "rpm": True}, Severity.LOWERS, "→ remove old kernels"),
         ({"boot": Room(free=9 << 20, needed=0)}, Severity.LOWERS, "9 MiB free"),
     ],
     "panic= of this boot": [
         ({"running": WHY}, Severity.UNKNOWN, "cannot be read"),
         ({"running": "ro"}, Severity.LOWERS, "panic= is not on the running"),
         ({"running": "panic=0"}, Severity.LOWERS, "panic=0 on the running"),
+        ({"running": "ro"}, Severity.LOWERS, "→ set from the next boot on"),
     ],
     "panic= of the next boot": [
         ({"following": WHY}, Severity.UNKNOWN, "cannot be read"),
         ({"following": "ro"}, Severity.LOWERS, "panic= is not on the next"),
+        ({"following": "ro", **menu(loader=SYSTEMD_BOOT)}, Severity.LOWERS, "/etc/kernel/cmdline"),
+        ({"following": "ro", **menu(loader=GRUB_BLS)}, Severity.LOWERS, "→ install grubby"),
+        (
+            {"following": "ro", "has_grubby": True, **menu(loader=GRUB_BLS)},
+            Severity.LOWERS,
+            "→ trialboot doctor --set panic",
+        ),
     ],
     "hardware watchdog": [
         (dogs(identities=WHY), Severity.UNKNOWN, "cannot be read"),
@@ -255,11 +228,13 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
         (dogs(runtime=WHY), Severity.UNKNOWN, "cannot be read"),
         (dogs(runtime=math.inf), Severity.FINE, "after the device's own time"),
         (dogs(runtime=0.0, asked_early=False), Severity.LOWERS, "is off"),
+        (dogs(runtime=0.0, asked_runtime=True), Severity.LOWERS, "→ systemctl daemon-reexec"),
         (dogs(runtime=0.0, identities=(), asked_early=False), Severity.LOWERS, "is off"),
     ],
     "watchdog in the initrd": [
         (dogs(early=WHY), Severity.UNKNOWN, "cannot be read"),
-        (dogs(early=False), Severity.LOWERS, "before systemd"),
+        (dogs(early=False), Severity.LOWERS, "before systemd waits → update-initramfs -u"),
+        ({**dogs(early=False), "has_dracut": True}, Severity.LOWERS, "→ dracut -f"),
         (dogs(early=False, asked_early=False), Severity.LOWERS, "before systemd"),
     ],
     "RebootWatchdogSec": [
@@ -316,12 +291,37 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
         ({"rehearses": None}, None, ""),
         ({"rehearses": True}, Severity.FINE, "rehearsed before a reboot"),
         ({"rehearses": False}, Severity.NOTE, "QEMU is not installed"),
+        ({"rehearses": False, "rpm": True}, Severity.NOTE, "QEMU is not installed → "),
         ({"untried": "3 of 4 objects"}, Severity.NOTE, "but only in part: 3 of 4 objects"),
     ],
     "daemon": [
         ({"daemon": "no bus"}, Severity.LOWERS, "(no bus): no trial would be judged → systemctl"),
         ({"daemon": "no bus", "has_units": False}, Severity.LOWERS, "→ install trialboot's"),
         ({"daemon": "no bus", "invalid": "mod"}, Severity.LOWERS, "→ correct the configuration"),
+    ],
+    "kernel updates": [
+        ({"kernels": None}, None, ""),
+        ({"kernels": WHY}, Severity.UNKNOWN, "read"),
+    ],
+    "units": [
+        ({"disabled": ("a.service", "b.service")}, Severity.LOWERS, "enable a.service b.service"),
+        ({"disabled": ("trialboot-metrics.socket",)}, Severity.FINE, "each boot starts them"),
+        ({"disabled": ("a.service",), "daemon": "no bus"}, None, ""),
+        ({"has_units": False}, None, ""),
+    ],
+    "metrics": [
+        ({"metrics": None}, None, ""),
+        ({"metrics": WHY}, Severity.UNKNOWN, "cannot be read"),
+        ({}, Severity.FINE, "served on 127.0.0.1:9477"),
+        (socket(), Severity.NOTE, "cannot reach them → trialboot doctor --set metrics"),
+        (socket(addresses=("127.0.0.1:9477", "10.0.0.1:9477")), Severity.FINE, "10.0.0.1:9477"),
+        (socket(is_active=False), Severity.NOTE, "listens on 127.0.0.1:9477 → systemctl status"),
+        (socket(is_active=False, is_enabled=False), Severity.NOTE, "→ systemctl enable --now"),
+        (
+            socket(is_active=False, addresses=("127.0.0.1:9477", "0.0.0.0:9477")),
+            Severity.NOTE,
+            "put an empty «ListenStream=» before yours",
+        ),
     ],
     "state file": [
         ({"state_age": WHY}, Severity.UNKNOWN, "cannot be read"),
@@ -335,7 +335,8 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
     "fleet": [
         ({"board": None}, None, ""),
         ({"board": WHY}, Severity.UNKNOWN, "cannot be read"),
-        (board(seen=False), Severity.NOTE, "has no rollout board"),
+        (board(seen=False), Severity.NOTE, "no rollout board"),
+        (board(mistakes=("soak: a", "gate: b")), Severity.NOTE, "board: soak: a; gate: b → "),
         (board(), Severity.FINE, "take turns"),
         (board(has_policies=True), Severity.FINE, "take turns"),
         (board(has_policies=False), Severity.NOTE, "any node could"),
@@ -410,6 +411,32 @@ def test_where_grub_cannot_write_its_block_is_told(
     found = against_environment_block(file_system, device)
     assert bool(found) is bool(words)
     assert words in " ".join(found)
+
+
+@pytest.mark.parametrize(
+    ("other", "failure", "answer", "next_step"),
+    [
+        ({"daemon": "no bus"}, "lost network", "no", "systemctl enable --now trialbootd.service"),
+        ({"rescue": ("emergency",)}, "emergency mode", "no", "systemctl enable trialboot-stand"),
+        ({"running": "", "following": ""}, "kernel panic", "no", "trialboot doctor --set panic"),
+        ({"running": ""}, "kernel panic", "partly", "set from the next boot on"),
+        (dogs(identities=(), runtime=0.0), "hang", "no", "no hardware watchdog found"),
+        (dogs(runtime=0.0, early=False), "hang", "no", "trialboot doctor --set watchdog"),
+        (dogs(early=False), "hang", "partly", "update-initramfs"),
+        (dogs(runtime=WHY), "hang", "unknown", "RuntimeWatchdogSec of systemd is not known"),
+    ],
+)
+def test_missing_safeguard_affects_one_failure_and_names_the_first_step(
+    other: dict[str, Any], failure: str, answer: str, next_step: str
+) -> None:
+    rows = diagnose(replace(WELL, **other)).rows
+    (found,) = (each for each in recoveries(rows) if each.recovers != "yes")
+    assert (found.failure, found.recovers) == (failure, answer)
+    assert found.next_step.startswith(next_step)
+
+
+def test_recoveries_depend_on_existing_rows() -> None:
+    assert set(ROWS) >= SUBJECTS
 
 
 def test_nobody_arms_what_could_not_go_back() -> None:

@@ -1,0 +1,116 @@
+"""Doctor's screen for several kinds of host, at 80 and 50 columns: see the folder `doctor`."""
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Final
+
+import pytest
+
+from tests.unit.core.doctor.hosts import BARE, DOGS, LOOPBACK, SAFETY_FACTS, WELL, kernels
+from tests.unit.recorded import compare
+from trialboot.cli.doctorreport import doctor_screen
+from trialboot.core.doctor.diagnosis import diagnose
+from trialboot.core.doctor.examined import Examined, SeenBoard, Severity
+from trialboot.core.doctor.safety import against_environment_block, protection
+from trialboot.core.facts import Keepers, Unknown
+from trialboot.core.loaders.menu import GRUB_BLS, SAVED
+from trialboot.core.words import Level
+from trialboot.report.layout import Style, render
+
+DEBIAN: Final = "6.1.0-56-amd64"
+DENIED: Final = Unknown("/boot/grub/grub.cfg: Permission denied")
+FRESH: Final = replace(
+    WELL,
+    menu=BARE,
+    kept=None,
+    running="ro",
+    following="ro",
+    watchdogs=replace(DOGS, runtime=0.0, early=False, asked_early=False),
+    lockups=(("softlockup_panic", 0),),
+    keepers=Keepers(),
+    rehearses=False,
+    is_node=True,
+    board=SeenBoard(seen=False),
+)
+ARMED: Final = replace(
+    WELL,
+    is_armed=True,
+    is_node=True,
+    board=SeenBoard(seen=True),
+    metrics=replace(LOOPBACK, addresses=("[::]:9477",)),
+)
+
+
+def host(base: Examined, against_once: tuple[str, ...] = (), **other: Any) -> Examined:
+    """Return a host whose protection follows from its other facts."""
+    made = replace(base, **other)
+    facts = replace(
+        SAFETY_FACTS,
+        against_once=against_once,
+        running=made.running,
+        following=made.following,
+        watchdogs=made.watchdogs.identities,
+        watchdog_seconds=made.watchdogs.runtime,
+        early_watchdog=made.watchdogs.early,
+    )
+    return replace(made, protection=protection(facts))
+
+
+HOSTS: Final = {
+    "new_virtual_machine": host(FRESH, watchdogs=replace(FRESH.watchdogs, identities=())),
+    "new_server": host(FRESH),
+    "server_before_its_first_reboot": host(
+        FRESH, following="ro panic=10", watchdogs=replace(DOGS, early=False, asked_early=False)
+    ),
+    "new_fedora": host(
+        FRESH,
+        menu=replace(BARE, loader=GRUB_BLS, default_spec=SAVED),
+        grub=None,
+        rpm=True,
+        has_grubby=True,
+        kernels=None,
+    ),
+    "armed": ARMED,
+    "armed_with_mistakes": host(
+        ARMED,
+        kernels=kernels(DEBIAN, DEBIAN),
+        board=SeenBoard(seen=True, mistakes=("soak: «an hour» is not a duration such as 1h30m",)),
+        metrics=replace(LOOPBACK, is_active=False, addresses=("127.0.0.1:9477", "0.0.0.0:9477")),
+    ),
+    "armed_below_the_least_protection": host(ARMED, following="ro", least=Level.FULL),
+    "boot_on_lvm": host(FRESH, against_environment_block("ext4", "lvm")),
+    "daemon_is_down": host(FRESH, daemon="no bus"),
+    "configuration_has_a_mistake": host(FRESH, invalid="unknown key: mod", board=None),
+    "reader_is_not_root": replace(
+        FRESH, as_root=False, menu=DENIED, protection=DENIED, following=DENIED, board=None
+    ),
+}
+
+
+def screen(examined: Examined, width: int, *, verbose: bool = False) -> list[str]:
+    return render(doctor_screen(diagnose(examined), verbose=verbose), Style(width))
+
+
+@pytest.mark.parametrize("name", HOSTS)
+def test_screen_is_as_recorded_and_fits_a_terminal(name: str) -> None:
+    wide, narrow = screen(HOSTS[name], 80), screen(HOSTS[name], 50)
+    text = "\n".join(["# 80 columns", *wide, "", "# 50 columns", *narrow, ""])
+    compare(Path(__file__).with_name("doctor") / f"{name}.txt", text)
+    assert len(wide) <= 24
+    assert max(map(len, wide)) <= 80
+    assert max(map(len, narrow)) <= 50
+
+
+def test_verbose_screen_is_as_recorded() -> None:
+    lines = screen(HOSTS["new_virtual_machine"], 80, verbose=True)
+    compare(Path(__file__).with_name("doctor") / "verbose.txt", "\n".join([*lines, ""]))
+
+
+@pytest.mark.parametrize("name", HOSTS)
+def test_no_finding_is_printed_twice_and_verbose_omits_none(name: str) -> None:
+    short, full = ("\n".join(screen(HOSTS[name], 999, verbose=each)) for each in (False, True))
+    for row in diagnose(HOSTS[name]).rows:
+        assert full.count(f"  {row.subject}: ") == 1
+        if row.severity is Severity.LOWERS:
+            assert short.count(row.found) <= 1
+            assert not row.remedy or short.count(row.remedy) <= 1
