@@ -10,7 +10,7 @@
 %global __requires_exclude ^/bin/bash$
 # The folder for our programs that package managers and initrds call, the same on all distributions.
 %global ours /usr/lib/trialboot
-%global services trialbootd.service trialboot-metrics.socket trialboot-before-reboot.service trialboot-ask.service trialboot-take.service trialboot-kexec.service trialboot-boot-check.service trialboot-load-test.service trialboot-late-start.timer trialboot-standstill.service trialboot-drill.service trialboot-mark.service
+%global services trialbootd.service trialboot-metrics.socket trialboot-before-reboot.service trialboot-ask.service trialboot-take.service trialboot-kexec.service trialboot-boot-check.service trialboot-load-test.service trialboot-late-start.timer trialboot-standstill.service trialboot-drill.service trialboot-mark.service trialboot-uncover.service
 
 Name:           trialboot
 Version:        %{trialboot_version}
@@ -91,7 +91,7 @@ for page in docs/man/*.[1-8]; do
     put 644 "%{_mandir}/man${page##*.}" "$page"
 done
 
-put 755 %{ours} packaging/boot/leave-mark packaging/dpkg/package-hook packaging/dpkg/package-notice packaging/dnf/dnf5-hook
+put 755 %{ours} packaging/boot/* packaging/dpkg/package-hook packaging/dpkg/package-notice packaging/dnf/dnf5-hook
 cp -R packaging/initramfs %{buildroot}%{ours}/
 put 755 %{ours}/watchdog packaging/watchdog/trialboot-watchdog
 put 755 /usr/lib/dracut/modules.d/90trialboot-watchdog packaging/watchdog/90trialboot-watchdog/*.sh
@@ -227,7 +227,8 @@ fi
 # Remove the files that «trialboot doctor --set» wrote, if they still have its header.
 if [ "$1" -eq 0 ]; then
     for setting in /etc/default/grub.d/trialboot-panic.cfg /etc/trialboot/watchdog-in-initrd \
-        /etc/systemd/system.conf.d/50-trialboot-watchdog.conf; do
+        /etc/systemd/system.conf.d/50-trialboot-watchdog.conf \
+        /etc/systemd/system/trialboot-metrics.socket.d/50-all-addresses.conf; do
         [ -f "$setting" ] || continue
         read -r first < "$setting" || continue
         case "$first" in

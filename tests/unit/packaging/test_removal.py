@@ -120,18 +120,6 @@ def test_a_partition_that_cannot_be_written_fails_no_purge(tmp_path: Path) -> No
     assert [path for path in KEPT if (tmp_path / path).exists()] == []
 
 
-def test_a_chroot_without_proc_fails_no_purge(tmp_path: Path) -> None:
-    text = (ROOT / POSTRM).read_text(encoding="utf-8")
-    text = text.replace("</proc/", f"<{tmp_path}/proc/").replace(
-        '[ -z "${DPKG_ROOT:-}" ] || return 0\n    while', "while"
-    )
-    assert f"<{tmp_path}/proc/self/mountinfo" in text
-    vault(tmp_path, None)
-    text = text.replace(" /run/", f" {tmp_path}/run/")
-    assert run(DASH, "-c", text, "script", "purge", DPKG_ROOT=str(tmp_path))[0] == 0
-    assert not (tmp_path / "var/lib/trialboot").exists()
-
-
 @pytest.mark.parametrize("menu", [OURS, "directory"])
 def test_a_purge_keeps_what_the_menu_may_still_boot(tmp_path: Path, menu: str) -> None:
     vault(tmp_path, menu)

@@ -36,7 +36,7 @@ LOCAL = {
 DNF_PLUGINS = "usr/lib/python3.12/site-packages/dnf-plugins"
 # Files of a package that no wheel brings, each with its reason.
 NOT_IN_THE_WHEEL = {
-    "packaging/rpm/set-up-python": "the wheel is installed into an environment that exists already",
+    "packaging/rpm/set-up-python": "the wheel is installed into an existing environment",
     "packaging/10-upgrade.toml": "only a package knows the version it replaces",
 }
 
