@@ -141,7 +141,8 @@ def test_doctor_shows_only_what_blocks_arming_on_such_a_host(node: Shell) -> Non
     lines = node.out.splitlines()
     assert lines[:2] == ["NOT READY TO ARM: a failed trial could not be undone", ""]
     assert lines[2].startswith("  problem  one-shot: GRUB cannot write its environment block")
-    assert lines[3].startswith("           → mount a plain partition of 1 MiB")
+    assert lines[3].startswith("           → see ")
+    assert node.out.count("plain partition of 1 MiB") == 1
     assert "watchdog" not in node.out
 
 

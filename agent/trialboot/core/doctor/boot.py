@@ -24,11 +24,8 @@ from trialboot.core.protection import FIRST_REBOOT
 from trialboot.core.words import Level
 
 _VARIABLE: Final = "the EFI variable LoaderEntryOneShot"
-_WITHOUT_BLOCK: Final = (
-    "mount a plain partition of 1 MiB or more with ext4 or vfat (no RAID, LVM, encryption) below "
-    "/boot, such as an ESP on /boot/efi, or allow kexec with boot.by_kexec = true in "
-    "trialboot.toml: «What carries the one-shot» in one-shots.md"
-)
+_WITHOUT_BLOCK: Final = "see «What carries the one-shot» in one-shots.md"
+"""The loader's reasons say what would help, which differs between loaders."""
 
 
 def boot_loader(host: Examined) -> DoctorRow:
