@@ -8,8 +8,9 @@ import subprocess
 import sys
 from pathlib import Path
 
+from trialboot.host.door import Host
 from trialboot.host.files import write_durably
-from trialboot.host.mounts import checkpoint_journal
+from trialboot.host.journals import checkpoint_journal
 
 
 def seen(image: str, path: str = "/file") -> str:
@@ -23,5 +24,5 @@ if __name__ == "__main__":
     mount = ["mount", "-o", "loop", image, place]
     subprocess.run(mount, check=True)
     write_durably(Path(place) / "file", b"new")
-    before, note, after = seen(image), checkpoint_journal(Path(place)), seen(image)
+    before, note, after = seen(image), checkpoint_journal(Host(), Path(place)), seen(image)
     print(json.dumps({"before": before, "note": note, "after": after}))

@@ -1,10 +1,6 @@
-"""Reads mounts and their devices from the kernel and udev, and flushes journals."""
+"""Reads mounts and their devices from the kernel and udev."""
 
-import errno
-import fcntl
-import os
 import re
-import struct
 from collections.abc import Iterator
 from functools import lru_cache
 from pathlib import Path
@@ -15,11 +11,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
-from trialboot.host.files import opened
 
-_CHECKPOINT: Final = 0x4004662B
-"""EXT4_IOC_CHECKPOINT, _IOW('f', 43, __u32), since Linux 5.14 (fs/ext4/ext4.h)."""
-_DRY_RUN: Final = 0x4
 _MOUNT: Final = regex(
     r"\d+ \d+ (\d{1,9}:\d{1,9}) (\S+) (\S+) [^\n]*? - (\S+) (?:(\S*) (\S+))?", re.ASCII
 )
@@ -184,22 +176,3 @@ def udev_words(host: Host, number: str) -> dict[str, str] | Unknown:
         return Unknown(str(error))
     pairs = (line[2:].partition("=") for line in lines if line.startswith("E:"))
     return {name: value for name, _, value in pairs}
-
-
-def checkpoint_journal(folder: Path, *, rehearse: bool = False) -> str:
-    """Checkpoint the journal of an ext3/ext4 file system. Return a note if that failed.
-
-    GRUB does not replay the journal: after a power cut it would not see a rename that is only in
-    the journal. On vfat and ext2 the fsync of file and folder is enough. If the kernel does not
-    know the call, the file system checkpoints by itself within a minute or so, and at unmount.
-    """
-    try:
-        with opened(folder, os.O_DIRECTORY) as descriptor:
-            fcntl.ioctl(descriptor, _CHECKPOINT, struct.pack("I", _DRY_RUN if rehearse else 0))
-    except OSError as error:
-        # ENODEV: there is no journal. EPERM in a dry run: the snapshot worker may not make this
-        # call, but the pin worker may, and only the pin worker writes.
-        if error.errno == errno.ENODEV or (rehearse and error.errno == errno.EPERM):
-            return ""
-        return f"the journal below {folder} could not be checkpointed: {error.strerror}"
-    return ""

@@ -21,7 +21,7 @@ from trialboot.core.loaders.menu import (
 )
 from trialboot.core.loaders.savedentry import with_default
 from trialboot.host.files import remove_durably, remove_if_empty
-from trialboot.host.mounts import checkpoint_journal, mount_of
+from trialboot.host.journals import why_delayed
 from trialboot.loaders import own_entry, own_menu
 from trialboot.loaders.boot_files import GRUB_CFG, GRUB_FOLDER
 from trialboot.loaders.entries import check_bootable, check_kept, listed, replaced_file
@@ -49,7 +49,6 @@ _OTHER_DEFAULT: Final = (
 )
 _OUR_ENTRY: Final = f"menuentry_id_option '{KNOWN_GOOD}'"
 """Text that appears in a menu only in the entry of 09_trialboot."""
-_XFS: Final = "GRUB does not replay the log of xfs: a change may be seen some time later"
 
 
 class Grub(Loader):
@@ -139,8 +138,6 @@ class Grub(Loader):
         return carrier.description, by_hand
 
     def _notes(self, menu: Menu, carrier: str) -> tuple[str, ...]:
-        where = mount_of(self.host, GRUB_FOLDER)
-        file_system = "" if isinstance(where, Unknown) else where.file_system
         notes = []
         if own_menu.is_edited(self.host):
             notes.append(
@@ -153,10 +150,7 @@ class Grub(Loader):
             notes.append(own_menu.describe_lost(lost))
         if carrier not in {"", self.block.description}:
             notes.append(f"a candidate is booted once through {carrier}")
-        if file_system == "xfs":
-            notes.append(_XFS)
-        if file_system in {"ext3", "ext4"}:
-            notes.append(checkpoint_journal(self.host.path(GRUB_FOLDER), rehearse=True))
+        notes.append(why_delayed(self.host, GRUB_FOLDER))
         return tuple(note for note in notes if note)
 
     def _make_entry(

@@ -24,7 +24,7 @@ from trialboot.core.loaders.savedentry import (
     without_fallback,
 )
 from trialboot.host.files import remove_durably
-from trialboot.host.mounts import checkpoint_journal
+from trialboot.host.journals import checkpoint_journal, why_delayed
 from trialboot.loaders.boot_files import (
     BOOT_SETS,
     ENTRIES,
@@ -94,8 +94,8 @@ class GrubBls(Loader):
         path = self.host.path(_ENTRY)
         with replaced_file(path, self._entry(kept)):
             with naming(_ENTRY):
-                checkpoint_journal(path.parent)
-                checkpoint_journal(self.host.path(BOOT_SETS))
+                checkpoint_journal(self.host, path.parent)
+                checkpoint_journal(self.host, self.host.path(BOOT_SETS))
                 write_for_hook(self.host, kept.boot_set)
             self._check_installed(kept)
         return KNOWN_GOOD
@@ -107,7 +107,7 @@ class GrubBls(Loader):
         path = self.host.path(_ENTRY)
         with naming(_ENTRY):
             if remove_durably(path):
-                checkpoint_journal(path.parent)
+                checkpoint_journal(self.host, path.parent)
             remove_file(self.host)
 
     def _one_shot(self) -> tuple[str, tuple[str, ...]]:
@@ -116,7 +116,8 @@ class GrubBls(Loader):
         return ENVIRONMENT_BLOCK, against_block(self.host, self._find_block())
 
     def _notes(self, _menu: Menu, _carrier: str) -> tuple[str, ...]:
-        return _UNTRIED, _ORDER, _UNLOADED
+        notes = _UNTRIED, _ORDER, _UNLOADED, why_delayed(self.host, f"/boot/{ENTRIES}")
+        return tuple(note for note in notes if note)
 
     # --- the environment block
 

@@ -12,7 +12,7 @@ from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.files import sync_folder
-from trialboot.host.mounts import checkpoint_journal
+from trialboot.host.journals import checkpoint_journal
 from trialboot.loaders.boot_files import BOOT_SETS, GRUB_CFG
 
 _DRAFT: Final = f"{GRUB_CFG}.trialboot"
@@ -83,9 +83,9 @@ class Draft:
             os.fsync(file.fileno())
         draft.replace(final)
         sync_folder(final.parent)
-        checkpoint_journal(final.parent)
+        checkpoint_journal(self.host, final.parent)
         if self.host.exists(BOOT_SETS):
-            checkpoint_journal(self.host.path(BOOT_SETS))
+            checkpoint_journal(self.host, self.host.path(BOOT_SETS))
         return True
 
 

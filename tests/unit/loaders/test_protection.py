@@ -14,7 +14,7 @@ from tests.unit.loaders.asked import protection_of
 from tests.unit.loaders.host_folder import make_node
 from trialboot.core.errors import HostError
 from trialboot.core.words import Level
-from trialboot.host.mounts import checkpoint_journal
+from trialboot.host.journals import checkpoint_journal
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.safety_facts import WATCHDOG_IN_INITRD, watchdog_seconds
 
@@ -120,8 +120,8 @@ def test_the_log_of_xfs_is_a_note(tmp_path):
     assert protection_of(Grub(node_host(tmp_path / "b", file_system="vfat"))).notes == ()
 
 
-def test_a_journal_that_cannot_be_written_through_is_a_note():
-    assert "could not be checkpointed" in checkpoint_journal(Path("/proc"))
+def test_a_journal_that_cannot_be_written_through_is_a_note(tmp_path):
+    assert "could not be checkpointed" in checkpoint_journal(folder_host(tmp_path), Path("/proc"))
 
 
 @pytest.mark.parametrize(

@@ -20,7 +20,8 @@ from trialboot.core.loaders.grubblock import (
 from trialboot.core.loaders.savedentry import with_once, without_any_once
 from trialboot.host.door import Host
 from trialboot.host.files import remove_draft, remove_durably, sync_folder, write_durably
-from trialboot.host.mounts import checkpoint_journal, device_kind, mount_of
+from trialboot.host.journals import checkpoint_journal, write_block_file
+from trialboot.host.mounts import device_kind, mount_of
 from trialboot.loaders.boot_files import (
     BLOCK_LIMIT,
     BOOT_SETS,
@@ -117,7 +118,7 @@ def write_block(host: Host, shown: str, values: Mapping[str, str]) -> None:
             before, kept = BlockBefore(boot=_boot(host), block=present), host.path(BEFORE)
             kept.parent.mkdir(mode=0o700, exist_ok=True)
             write_durably(kept, format_block_before(before).encode(), mode=0o644)
-        _replace(path, present, block)
+        _replace(host, path, present, block)
         back = variables_of(path.read_bytes())
     if back != dict(values):
         raise LoaderError(f"{shown} does not hold what was written")
@@ -133,9 +134,9 @@ def give_back(host: Host, shown: str) -> None:
             if block is None:
                 path.unlink()
                 sync_folder(path.parent)
-                checkpoint_journal(path.parent)
+                checkpoint_journal(host, path.parent)
             elif block != present:
-                _replace(path, present, block)
+                _replace(host, path, present, block)
         remove_draft(path)
         remove_durably(host.path(BEFORE))
 
@@ -147,11 +148,11 @@ def _read(path: Path) -> bytes | None:
         return None
 
 
-def _replace(path: Path, present: bytes | None, block: bytes) -> None:
+def _replace(host: Host, path: Path, present: bytes | None, block: bytes) -> None:
     if block != present:
         mode = 0o644 if present is None else path.stat().st_mode & 0o777
-        write_durably(path, block, mode=mode)
-    checkpoint_journal(path.parent)
+        write_block_file(host, path, block, mode)
+    checkpoint_journal(host, path.parent)
 
 
 def _read_before(host: Host) -> BlockBefore | None:

@@ -15,7 +15,7 @@ from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.menu import Carrier
 from trialboot.host.door import Host
 from trialboot.host.files import make_folder, remove_if_empty, sync_folder, write_durably
-from trialboot.host.mounts import checkpoint_journal
+from trialboot.host.journals import checkpoint_journal
 from trialboot.loaders.boot_files import known_mounts, read_block
 from trialboot.loaders.raising import known, naming
 
@@ -151,7 +151,7 @@ class TrialBlock(ABC):
             make_folder(path.parent)
             # No mode: vfat has none, and refuses to set one.
             write_durably(path, format_environment(values), mode=None)
-            checkpoint_journal(path.parent)
+            checkpoint_journal(self.host, path.parent)
 
     def has_block(self) -> bool:
         """Return whether the block exists. Raises `OSError`."""

@@ -1,0 +1,152 @@
+"""What GRUB reads from a real XFS right after a write, and that no freeze is left behind."""
+
+import fcntl
+import os
+import shutil
+import signal
+import subprocess
+from collections.abc import Callable
+from pathlib import Path
+from typing import TypeVar
+
+import pytest
+
+from tests.host.conftest import Inside, sh
+from tests.unit.boot_hosts import FEDORA_OLD, MACHINE, controlled_fedora
+from tests.unit.loaders.machines import Machine, of_fedora
+from trialboot.core.facts import EntryId
+from trialboot.core.loaders.menu import KNOWN_GOOD
+from trialboot.host import journals
+
+pytestmark = [
+    pytest.mark.host,
+    pytest.mark.skipif(not shutil.which("mkfs.xfs"), reason="xfsprogs is not installed"),
+]
+
+_T = TypeVar("_T")
+BLOCK = "/grub2/grubenv"
+
+
+class Disk:
+    """A host with boot entries whose /boot is on an XFS image."""
+
+    def __init__(self, folder: Path) -> None:
+        self.made = controlled_fedora(folder / "host", saved_entry=f"{MACHINE}-{FEDORA_OLD}")
+        self.boot, self.image = self.made.root / "boot", folder / "image"
+
+    def run(self, inside: Inside, then: Callable[[Machine], _T], root: str = "/") -> _T:
+        """Install and mount it; `root` is the folder of it that the mount table shows at /boot."""
+
+        def mounted() -> _T:
+            boot, image = self.boot, self.image
+            # Debian 12's GRUB knows no large extent counters.
+            sh(
+                f"""
+                truncate --size=320M {image}
+                mkfs.xfs -q -i nrext64=0 {image}
+                mount -o loop {image} /mnt
+                cp -a {boot}/. /mnt
+                umount /mnt
+                mount -o loop {image} {boot}
+                """
+            )
+            device = f"{os.major(boot.stat().st_dev)}:{os.minor(boot.stat().st_dev)}"
+            mounts = self.made.root / "proc/self/mountinfo"
+            ours = f"{device} {root} /boot rw - xfs"
+            mounts.write_text(mounts.read_text().replace("8:2 / /boot rw - ext4", ours))
+            (self.made.root / "sys/dev/block" / device).symlink_to("8:2")
+            try:
+                return then(of_fedora(self.made))
+            finally:
+                self.thaw()
+
+        found: _T = inside(mounted)
+        return found
+
+    def thaw(self) -> bool:
+        """Thaw it; return whether it was frozen."""
+        argv = ["fsfreeze", "--unfreeze", str(self.boot)]
+        return subprocess.run(argv, capture_output=True, check=False).returncode == 0
+
+    def stale(self, *paths: str) -> list[str]:
+        """Return the files that GRUB does not read as Linux does."""
+        return [path for path in paths if self._read(path) != (self.boot / path[1:]).read_bytes()]
+
+    def _read(self, path: str) -> bytes:
+        argv = ["grub-fstest", str(self.image), "cat", path]
+        return subprocess.run(argv, capture_output=True, check=False).stdout
+
+
+@pytest.fixture
+def disk(tmp_path: Path) -> Disk:
+    return Disk(tmp_path)
+
+
+def test_grub_reads_default_entry_kernel_and_one_shot_at_once(inside: Inside, disk: Disk) -> None:
+    def arm(machine: Machine) -> tuple[list[str], bool, str]:
+        machine.pin()
+        entry = machine.boots()
+        stale = disk.stale(BLOCK, f"/loader/entries/{KNOWN_GOOD}.conf", *entry.files)
+        machine.loader.boot_once(EntryId(machine.new))
+        return stale + disk.stale(BLOCK), disk.thaw(), journals.why_delayed(machine.host, "/boot")
+
+    assert disk.run(inside, arm) == ([], False, "")
+
+
+def test_xfs_that_holds_more_than_boot_is_not_frozen_and_grub_reads_the_block(
+    inside: Inside, disk: Disk
+) -> None:
+    def arm(machine: Machine) -> tuple[list[str], str]:
+        machine.pin().boot_once(EntryId(machine.new))
+        stale = disk.stale(BLOCK, f"/loader/entries/{KNOWN_GOOD}.conf")
+        return stale, journals.why_delayed(machine.host, "/boot")
+
+    stale, note = disk.run(inside, arm, root="/boot")
+    assert stale == [f"/loader/entries/{KNOWN_GOOD}.conf"]
+    assert "may miss a new kernel or entry" in note
+
+
+def test_somebody_elses_freeze_stays(inside: Inside, disk: Disk) -> None:
+    def checkpoint(machine: Machine) -> tuple[str, bool]:
+        sh(f"fsfreeze --freeze {disk.boot}")
+        return journals.checkpoint_journal(machine.host, disk.boot), disk.thaw()
+
+    assert disk.run(inside, checkpoint) == ("", True)
+
+
+@pytest.mark.parametrize(
+    ("victim", "number"),
+    [
+        ("worker", signal.SIGKILL),
+        ("child", signal.SIGKILL),
+        ("both", signal.SIGTERM),
+        ("both", signal.SIGINT),
+    ],
+)
+def test_signal_during_the_freeze_leaves_nothing_frozen(
+    inside: Inside, disk: Disk, monkeypatch: pytest.MonkeyPatch, victim: str, number: int
+) -> None:
+    real, sent = fcntl.ioctl, disk.made.root / "sent"
+
+    def ioctl(descriptor: int, request: int, argument: int) -> None:
+        real(descriptor, request, argument)
+        if not sent.exists():
+            sent.touch()
+            worker, child = os.getppid(), os.getpid()
+            for each in {"worker": [worker], "child": [child], "both": [worker, child]}[victim]:
+                os.kill(each, number)
+
+    def checkpoint(machine: Machine) -> bool:
+        monkeypatch.setattr(fcntl, "ioctl", ioctl)
+        ended, running = os.pipe()
+        if os.fork() == 0:
+            try:
+                journals.checkpoint_journal(machine.host, disk.boot)
+            finally:
+                os._exit(0)
+        os.close(running)
+        os.read(ended, 1)  # until both processes have ended
+        return disk.thaw()
+
+    assert disk.run(inside, checkpoint) is False
+    assert sent.exists()
