@@ -229,7 +229,7 @@ HANGS = "fault: hangs here"
 PANIC = "echo c > /proc/sysrq-trigger"
 HANG = f'echo "{HANGS}" > /dev/console; while :; do sleep 1; done'
 # Turned on from outside, so that one armed disk serves for all faults.
-_SWITCH = f"""\
+SWITCH = f"""\
 read -r fault < /sys/class/dmi/id/product_serial
 case $fault in
     panic-early) {PANIC} ;;
@@ -275,13 +275,13 @@ def armed_disk(image: Image, package: Path, say: Say, host: Host = BASE) -> Path
     def live(node: Node) -> None:
         boot_known_good(node)
         node.write(BOOT_ORDER, loaderfiles.boot_order(node))
-        break_initrd(node, _SWITCH)
+        break_initrd(node, SWITCH)
         # Firmware renews the known-good's initrd too: one host shows that, others are quick.
         upgrade(node, candidate(node) if host is BASE else "")
 
     begin = steady_disk(image, package, say, host)
     name = f"armed-{hosts.identity(host, image)}"
-    return kept_disk(name, image, package, say, live, host=host, begin=begin, recipe=_SWITCH)
+    return kept_disk(name, image, package, say, live, host=host, begin=begin, recipe=SWITCH)
 
 
 def nic_disk(

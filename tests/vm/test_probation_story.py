@@ -2,39 +2,60 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from tests.vm import loaderfiles, stories
+from tests.vm.hosts import BASE
 from tests.vm.image import Image
-from tests.vm.machine import Hardware
-from tests.vm.node import Node, Say, steady_disk
+from tests.vm.node import Node, Say, kept_disk, steady_disk
 
 pytestmark = [pytest.mark.vm, pytest.mark.long]
 
+UEFI = replace(BASE, firmware="uefi")
+
 
 @pytest.fixture
-def server(image: Image, package: Path, tmp_path: Path, say: Say) -> Iterator[Node]:
-    """The armed disk of the other stories, running with UEFI."""
-    disk = steady_disk(image, package, say)
-    with Node(image, tmp_path / "node", say, disk, Hardware(firmware="uefi")) as node:
+def disk(image: Image, package: Path, say: Say) -> Path:
+    """A disk on which 7.x has passed its trial, and is on probation."""
+
+    def live(node: Node) -> None:
         stories.boot_known_good(node)
-        yield node
+        node.exec("systemctl unmask systemd-pstore && systemctl enable systemd-pstore")
+        stories.repair_cni(node)
+        stories.break_initrd(node, stories.SWITCH)
+        stories.upgrade(node)
+        stories.reboot_into_trial(node)
+        stories.wait_accepted(node)
+        _wait_guarded(node, abrupt_ends=0)
+
+    begin = steady_disk(image, package, say)
+    return kept_disk("probation", image, package, say, live, host=UEFI, begin=begin)
 
 
-def test_blessed_kernel_survives_power_cut_and_is_rolled_back_after_two_panics(
-    server: Node,
-) -> None:
-    node = server
-    node.exec("systemctl unmask systemd-pstore.service && systemctl enable systemd-pstore.service")
-    stories.repair_cni(node)
-    stories.upgrade(node)
-    stories.reboot_into_trial(node)
-    stories.wait_accepted(node)
+@pytest.fixture
+def node(image: Image, disk: Path, tmp_path: Path, say: Say) -> Iterator[Node]:
+    with Node(image, tmp_path / "node", say, disk, UEFI.hardware()) as made:
+        yield made
+
+
+@pytest.fixture
+def panics_early(image: Image, disk: Path, tmp_path: Path, say: Say) -> Iterator[Node]:
+    """The same node, where 7.x panics in its initrd from now on."""
+    with Node(image, tmp_path / "node", say, disk, UEFI.hardware("panic-early")) as made:
+        yield made
+
+
+def test_blessed_kernel_survives_power_cut_and_is_rolled_back_after_two_panics(node: Node) -> None:
+    node.boot()
+    node.assert_runs(node.newer)
     _wait_guarded(node, abrupt_ends=0)
-    assert "pstore (efi" in node.trialboot("doctor", check=False)
+    rows = json.loads(node.trialboot("doctor --json", check=False))["rows"]
+    assert any("saved by pstore (efi" in row["found"] for row in rows), rows
 
     node.say("the power is cut")
     node.exec("sync")
@@ -51,13 +72,30 @@ def test_blessed_kernel_survives_power_cut_and_is_rolled_back_after_two_panics(
 
     stories.fall_back(node, _panic(node))
     stories.recover(node)
-    why = node.show("why")
+    why = " ".join(node.show("why").split())
     assert f"{node.newer} has crashed twice" in why
     assert "Kernel panic - not syncing: sysrq triggered crash" in why
     assert node.state()["crashes"]["by_release"] == {node.good: 0, node.newer: 2}
     assert node.show("history").count(f"{node.newer}  panic") == 2
     assert not loaderfiles.pending(node)
     loaderfiles.assert_default_is_whole(node, node.good)
+
+
+def test_kernel_that_panics_before_trialboot_starts_does_not_loop(panics_early: Node) -> None:
+    node = panics_early
+    node.boot()
+    for ends in (1, 2):
+        node.assert_runs(node.good)
+        assert node.starts_of(node.newer) == ends
+        _wait_guarded(node, abrupt_ends=ends)
+        assert node.state()["wants_reboot"]
+        node.reboot_into(node.good)
+    state = node.wait_phase("recovered")
+    assert [failed["release"] for failed in state["condemned"]] == [node.newer]
+    assert state["counters"].get("reboots", 0) == 0
+    assert not loaderfiles.pending(node)
+    loaderfiles.assert_default_is_whole(node, node.good)
+    node.show("why")
 
 
 def _wait_guarded(node: Node, *, abrupt_ends: int) -> None:
