@@ -6,7 +6,7 @@ RUN = PYTHONPATH=agent $(PYTHON)
 
 STORIES = TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest --numprocesses=2 --dist=worksteal --capture=tee-sys -v -raR --reruns=2 --only-rerun=InfrastructureError
 
-.PHONY: help run demo rehearse quick test test-deep test-oldest test-machines test-system test-cluster images test-stories test-arm test-long lint format picture renew bench fleet deb rpm clean set-up
+.PHONY: help run demo rehearse quick test test-deep test-oldest test-machines test-system test-cluster images test-stories test-arm test-long lint format picture renew bench fleet deb rpm dist clean set-up
 
 help:  ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 22
@@ -72,12 +72,13 @@ test-arm: set-up  ## an hour or more: an emulated arm64 server with Debian 13 ge
 	dpkg-query --show $(ARM) > /dev/null 2>&1 || { apt-get -q update && apt-get -q -y install --no-install-recommends $(ARM); }
 	$(STORIES) -m vm tests/vm/test_arm_story.py
 
-test-long: set-up  ## several hours, before each release: one bad update on two virtual machines, an upgrade from each release, the incident on one node, panics, a daemon installed by pip, an Ansible play, Python 3.10 with the oldest libraries, bad firmware, an API server that is away, twenty power cuts, kernels that apt removes, the load test's story, twelve healthy reboots, boots that hang, end in emergency mode or start by kexec, initrds of dracut, Secure Boot, firmware in all formats, everything on RAID1, doctor, the test harness, all faults on all hosts, the core one step deeper and all its mutants
+test-long: set-up  ## several hours, before each release: all stories on virtual machines and on the cluster, all faults on all hosts, the core one step deeper and all its mutants
 	$(PYTHON) -m pytest -m vm --capture=tee-sys -v -raR --reruns=2 --only-rerun=InfrastructureError tests/vm/test_load_stories.py tests/vm/test_healthy_reboots.py tests/vm/test_harness.py
 	$(STORIES) -m "vm and long" tests/vm/test_stories.py tests/vm/test_package_stories.py tests/vm/test_rehearsals.py
 	$(STORIES) -m vm tests/vm/test_fleet_story.py tests/vm/test_upgrade_story.py tests/vm/test_release_upgrade_story.py tests/vm/test_ubuntu_story.py tests/vm/test_language_story.py tests/vm/test_boot_stories.py tests/vm/test_drill_story.py tests/vm/test_dracut_story.py tests/vm/test_kexec_trial.py tests/vm/test_secure_boot.py tests/vm/test_firmware_stories.py tests/vm/test_raid_story.py tests/vm/test_doctor.py tests/vm/test_boot_loader_story.py tests/vm/test_menu_on_the_esp.py tests/vm/test_installed_again.py tests/vm/test_systemd_boot.py tests/vm/test_lost_one_shots.py tests/vm/test_probation_story.py tests/vm/test_host_story.py
 	$(STORIES) -m "vm and long" tests/vm/test_hosts.py tests/vm/test_matrix.py
 	TRIALBOOT_GUESTS="bookworm trixie" $(STORIES) -m vm tests/vm/test_carriers_under_uefi.py
+	$(STORIES) -m vm tests/vm/test_dnf_story.py
 	$(MAKE) test-arm
 	$(RUN) -m tests.system.roots
 	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and long" tests/system
@@ -109,6 +110,11 @@ deb:  ## the Debian package, into build/; installs only what building needs
 
 rpm: set-up  ## the package for rpm systems, into build/
 	@packaging/build-rpm build
+
+dist:  ## a release, into build/dist; with KEY=FILE, a secret OpenPGP key, it is a signed apt repository too
+	@packaging/install-build-depends rpm gpg gpg-agent
+	@rm -rf build/dist
+	@packaging/build-release build/dist $(if $(KEY),"$(KEY)")
 
 set-up:
 	@packaging/set-up
