@@ -9,8 +9,9 @@ from tests.bus.conftest import AT, GOOD, NEW, OLDER, PIN, Machine, judgement, ou
 from tests.bus.test_daemon import EARNED, on_trial, todo
 from trialboot.core.errors import HostError
 from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
-from trialboot.core.trial.values import Decision, Hold
+from trialboot.core.trial.values import Condemned, Decision, Hold
 from trialboot.core.words import Outcome
+from trialboot.nextboot.fleetmemory import RETRY_REQUEST
 
 pytestmark = pytest.mark.bus
 
@@ -143,3 +144,17 @@ def test_who_listens_on_the_bus_hears_of_each_phase(machine: Machine) -> None:
         "trial: this boot is on trial",
         "steady: no trial runs",
     ]
+
+
+def test_retry_that_kubectl_requested_arms_the_failed_change_again(machine: Machine) -> None:
+    new = NEW.boot_set
+    failed = Condemned(fingerprint=new.fingerprint, release=new.release, why="worse", at=AT)
+    machine.remembers(Decision(trial=replace(EARNED, condemned=(failed,))))
+    machine.configure('mode = "armed"\n')
+    machine.script(snapshot=[outlook(GOOD, NEW)], node=[{"deliver": True}])
+    machine.runs()
+    assert machine.state()["phase"] == "steady"
+    machine.write(RETRY_REQUEST, "as the node worker leaves it")
+    machine.ask("LookAtNode")
+    wait_for("the arming", lambda: machine.state()["phase"] == "armed")
+    assert not (machine.root / RETRY_REQUEST.lstrip("/")).exists()

@@ -6,6 +6,7 @@ them. Anything else it does not know, and says so: a fake that says yes is a def
 
 import copy
 import json
+import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
@@ -35,6 +36,7 @@ _API_SERVICE: Final = {
     "metadata": {"name": "kubernetes"},
     "spec": {"clusterIP": "10.96.0.1", "ports": [{"port": 443}]},
 }
+_LABEL_VALUE: Final = re.compile(r"(([A-Za-z0-9][-A-Za-z0-9_.]{0,61})?[A-Za-z0-9])?")
 _EVENTS: Final = "/api/v1/namespaces/default/events"
 
 
@@ -229,11 +231,12 @@ class Cluster:
         return Success(200, self.nodes[name])
 
     def _patch_node(self, name: str, asked: Asked) -> Success:
-        """Change what trialboot, kubectl and the kubelet change: cordon and conditions."""
+        """Change what trialboot, kubectl and the kubelet change: cordon, labels, conditions."""
         self._get_node(name, asked)
         patch, is_status = asked.body or {}, asked.path.endswith("/status")
         _refuse_others(patch, {"status"} if is_status else {"metadata", "spec"})
-        _refuse_others(patch.get("metadata", {}), {"resourceVersion", "annotations"})
+        _refuse_others(patch.get("metadata", {}), {"resourceVersion", "annotations", "labels"})
+        _refuse_odd_labels(patch.get("metadata", {}).get("labels", {}))
         _refuse_others(patch.get("spec", {}), {"unschedulable"})
         if is_status and asked.content_type != STRATEGIC:
             raise unknown("a patch that replaces all conditions")
@@ -319,7 +322,11 @@ def _patched(old: Body, patch: Body) -> Body:
     new = copy.deepcopy(old)
     _merge(new, patch)
     new["metadata"]["resourceVersion"] = old["metadata"]["resourceVersion"]
-    for table, key in ((new["metadata"], "annotations"), (new, "data")):
+    for table, key in (
+        (new["metadata"], "annotations"),
+        (new["metadata"], "labels"),
+        (new, "data"),
+    ):
         if not table.get(key, True):
             del table[key]
     return new
@@ -339,6 +346,8 @@ def _merge(target: Body, patch: Body) -> None:
 
 def _merged(old: list[Body], changed: list[Body]) -> list[Body]:
     """Return the conditions after a strategic patch, where new ones come first."""
+    deleted = {condition["type"] for condition in changed if condition.get("$patch") == "delete"}
+    old, changed = ([one for one in some if one["type"] not in deleted] for some in (old, changed))
     by_type = {condition["type"]: condition for condition in old}
     new = [condition for condition in changed if condition["type"] not in by_type]
     for condition in changed:
@@ -358,6 +367,12 @@ def _own_cordon(old: Body, new: Body, manager: str) -> None:
 def _refuse_others(table: Mapping[str, Any], known: set[str]) -> None:
     if odd := sorted(table.keys() - known):
         raise unknown(f"what becomes of {', '.join(odd)}")
+
+
+def _refuse_odd_labels(labels: Mapping[str, str | None]) -> None:
+    for key, value in labels.items():
+        if not key.startswith("trialboot.io/") or not _LABEL_VALUE.fullmatch(value or ""):
+            raise unknown(f"what becomes of the label {key}={value}")
 
 
 def _refuse_stale(old: Body, patch: Body) -> None:

@@ -59,7 +59,7 @@ def test_a_trial_cordons_its_node_and_a_sound_one_uncordons_it(host, kube):
     assert not deliver(host, PROVEN).cordoned
     (seen,) = found(kube)
     assert "unschedulable" not in seen["spec"]
-    assert "annotations" not in seen["metadata"]
+    assert "trialboot.io/cordoned" not in seen["metadata"]["annotations"]
     (condition,) = seen["status"]["conditions"]
     assert (condition["type"], condition["status"]) == ("BootProven", "True")
 

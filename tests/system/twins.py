@@ -222,8 +222,10 @@ def _what_matters(body: Any) -> Any:
 
 
 def _node(node: Body) -> Body:
+    labels = node["metadata"].get("labels", {})
     return {
         "annotations": node["metadata"].get("annotations"),
+        "labels": {key: labels[key] for key in labels if key.startswith("trialboot.io/")},
         "spec": node["spec"],
         "conditions": node["status"].get("conditions"),
         "boot": node["status"].get("nodeInfo", {}).get("bootID", ""),

@@ -3,12 +3,12 @@
 from contextlib import suppress
 
 from trialboot.cli.looking import look_at_board
-from trialboot.cli.terminal import print_json, print_lines
+from trialboot.cli.terminal import print_json, print_screen
 from trialboot.config import read_config
 from trialboot.core.errors import ConfigError
 from trialboot.host.door import Host
 from trialboot.report import statefile
-from trialboot.report.fleetscreen import fleet_lines
+from trialboot.report.fleetscreen import fleet_screen
 
 
 def fleet(host: Host, *, as_json: bool) -> int:
@@ -27,11 +27,6 @@ def fleet(host: Host, *, as_json: bool) -> int:
         summary = {key: state[key] for key in keys}
         print_json({**summary, "held_back": held_back, "fleet": answer})
         return 0
-    lines = statefile.age_lines(host, state)
-    if server:
-        lines.append(f"Each reboot that could try a change asks the FleetLock server {server}.")
-    else:
-        asked_at = answer and answer["at"]
-        lines += fleet_lines(state, statefile.age_of(host, asked_at) if asked_at else "")
-    print_lines(lines)
+    age = statefile.age_of(host, answer["at"]) if answer and answer["at"] else ""
+    print_screen([*statefile.age_lines(host, state), *fleet_screen(state, age, server)])
     return 0

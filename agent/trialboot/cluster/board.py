@@ -14,10 +14,8 @@ from trialboot.cluster.api import MERGE, Api, ConflictError, Response, check_ans
 from trialboot.core.errors import ClusterAwayError, RefusedError
 from trialboot.core.fleet.board import Board, Entry
 from trialboot.core.fleet.looktimes import share_of
-from trialboot.core.fleet.messages import entry_key, entry_text, parse_board
+from trialboot.core.fleet.messages import NAME, NAMESPACE, entry_key, entry_text, parse_board
 
-NAMESPACE: Final = "trialboot-system"
-NAME: Final = "trialboot-fleet"
 FULL: Final = 900_000
 """The size in bytes above which no entry is added. The rest of the 1 MiB is for existing ones."""
 SPREAD: Final = 8.0

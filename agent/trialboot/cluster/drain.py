@@ -3,9 +3,13 @@
 kubectl finds such a node already cordoned and does not update it, but it evicts the pods, and each
 kubelet may list its own pods. A pod can be gone within a second, so each check also reads all pod
 events since the previous check. The API server remembers at least the last minute.
+
+An eviction that a PodDisruptionBudget refuses leaves no trace that a kubelet may read. So a drain
+that is held up looks like the eviction of single pods, until it ends.
 """
 
 from collections.abc import Iterator, Mapping
+from enum import Enum, auto
 from typing import Any, Final, TypeAlias
 
 from trialboot.cluster.api import Api, table_of, tables_of
@@ -18,6 +22,15 @@ _EVICTION: Final = "EvictionByEvictionAPI"
 _MIRROR: Final = "kubernetes.io/config.mirror"
 """The annotation of a static pod."""
 _Table: TypeAlias = Mapping[str, Any]
+
+
+class Drain(Enum):
+    """How far a drain has come."""
+
+    NONE = auto()
+    BEGUN = auto()
+    """Pods were evicted, and others are left. Our cordon waits for the end of the drain."""
+    DONE = auto()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -37,6 +37,14 @@ def read_node_id(host: Host) -> str | Unknown:
         return Unknown(str(error))
 
 
+def take_slot(host: Host, url: str, group: str) -> Permission:
+    """Ask for a slot in the name of this host."""
+    node = read_node_id(host)
+    if isinstance(node, Unknown):
+        return Permission(answer=Answer.AWAY, why=node.why)
+    return before_reboot(url, group, node)
+
+
 def before_reboot(url: str, group: str, node: str) -> Permission:
     """Ask for a slot. `url` is `fleet.lock` of the configuration, `node` from `read_node_id`."""
     try:

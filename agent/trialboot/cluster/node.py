@@ -1,6 +1,6 @@
-"""Brings this Node to the desired state: cordon, condition and Events.
+"""Brings this Node to the desired state: cordon, condition, Events and labels.
 
-Each kubelet is allowed these three writes. If the Node is already in the desired state, only one
+Each kubelet is allowed these writes. If the Node is already in the desired state, only one
 GET is sent.
 """
 
@@ -20,13 +20,16 @@ from trialboot.cluster.api import (
     check_answer,
     table_of,
 )
+from trialboot.cluster.drain import Drain
+from trialboot.cluster.labels import decide_labels, is_retry_requested
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
+from trialboot.core.fleet.clusternodes import CONDITION
+from trialboot.core.fleet.summary import NodeSummary
 from trialboot.core.plaintext import one_line
 from trialboot.core.trial.node import DesiredState, Notice
 
 OWNERSHIP: Final = cordon.OWNERSHIP
-CONDITION: Final = "BootProven"
 REPORTER: Final = "trialboot.io"
 
 _USER_PREFIX: Final = "system:node:"
@@ -38,6 +41,7 @@ _NODE_SHAPE: Final = {
     "status": {"conditions": [{}]},
 }
 """The types that we rely on in an answer."""
+_FOR_A_DRAIN: Final = "for a drain that has begun, until it ends or this boot is 30 minutes old"
 _ROUNDS: Final = 5
 _NAME_CAP: Final = 253
 _MESSAGE_CAP: Final = 1024
@@ -57,6 +61,12 @@ class NodeUpdate:
     """Keys of the Events that are now in the cluster."""
     trouble: tuple[ClusterError, ...] = ()
     """Why the condition or an Event could not be written. The cordon is settled nevertheless."""
+    unlabelled: str = ""
+    """Why the API server refuses the labels. Nothing depends on them, so this is no `trouble`."""
+    awaits_drain: bool = False
+    """Our cordon is no longer desired, but stays because a drain has begun."""
+    retry: bool = False
+    """An operator has requested a retry."""
 
 
 def node_name(api: Api, configured: str | None = None) -> str:
@@ -83,34 +93,67 @@ def deliver(
     *,
     boot: str,
     done: frozenset[str],
-    is_drained: Callable[[], bool] = lambda: False,
+    drain: Callable[[], Drain] = lambda: Drain.NONE,
+    summary: NodeSummary | None = None,
+    has_left: bool = False,
 ) -> NodeUpdate:
-    """Write the cordon first, then the condition, then the Events that are not in `done`.
+    """Write the cordon, then the condition, the Events that are not in `done`, and the labels.
 
-    `boot` is the running boot. `is_drained` checks whether somebody has drained the node while it
-    had our cordon. Raises `ClusterError` if the cordon fails. Later errors are returned as
-    `trouble`.
+    `boot` is the running boot. `drain` checks whether somebody drains the node while it has our
+    cordon. `has_left` means that the node is disarmed: its condition is removed. Raises
+    `ClusterError` if the cordon fails. Later errors are returned as `trouble`.
     """
-    node = _write_cordon(api, name, desired, boot, is_drained)
-    who = cordon.whose(node)
+    node = _write_cordon(api, name, desired, boot, drain)
+    awaits_drain = cordon.is_ours(node) and not desired.cordoned
+    who = _FOR_A_DRAIN if awaits_drain else cordon.whose(node)
     whose = f"cordoned {who}; «kubectl uncordon {name}» ends that" if who else ""
     if whose and not desired.cordoned:
         desired = _with_suffix(desired, f"; the node stays {whose}")
     trouble: list[ClusterError] = []
     try:
-        patch = decide_condition(node, desired)
-        if patch is not None:
-            api.patch(f"/api/v1/nodes/{name}/status", patch, STRATEGIC)
+        _write_condition(api, name, node, None if has_left else desired)
     except ClusterError as error:
         trouble.append(type(error)(f"condition {CONDITION}: {error}"))
     notices, refused = _write_events(api, name, desired, done)
+    unlabelled = ""
+    try:
+        _write_labels(api, name, node, summary)
+    except RefusedError as error:
+        unlabelled = str(error)
+    except ClusterError as error:
+        trouble.append(type(error)(f"labels: {error}"))
     return NodeUpdate(
         cordoned=cordon.is_cordoned(node),
         whose=whose,
         ready=is_ready(node),
         notices=notices,
         trouble=(*trouble, *refused),
+        unlabelled=unlabelled,
+        awaits_drain=awaits_drain,
+        retry=is_retry_requested(node, summary),
     )
+
+
+def withdraw(api: Api, name: str) -> bool:
+    """Remove our condition and labels; return whether the Node has our cordon, which stays."""
+    node = _check_node(api.get(f"/api/v1/nodes/{name}"))
+    _write_condition(api, name, node, None)
+    _write_labels(api, name, node, None)
+    return cordon.is_ours(node)
+
+
+def _write_condition(api: Api, name: str, node: Body, desired: DesiredState | None) -> None:
+    """Write the condition of a desired state; without one, remove it."""
+    removal = {"status": {"conditions": [{"type": CONDITION, "$patch": "delete"}]}}
+    stale = removal if _condition(node, CONDITION) else None
+    if patch := decide_condition(node, desired) if desired else stale:
+        api.patch(f"/api/v1/nodes/{name}/status", patch, STRATEGIC)
+
+
+def _write_labels(api: Api, name: str, node: Body, summary: NodeSummary | None) -> None:
+    """Write the labels apart from the cordon, which a policy on labels must not block."""
+    if patch := decide_labels(node, summary):
+        api.patch(f"/api/v1/nodes/{name}", patch, MERGE)
 
 
 def _with_suffix(desired: DesiredState, suffix: str) -> DesiredState:
@@ -205,7 +248,7 @@ def _user_name(api: Api) -> str:
 
 
 def _write_cordon(
-    api: Api, name: str, desired: DesiredState, boot: str, is_drained: Callable[[], bool]
+    api: Api, name: str, desired: DesiredState, boot: str, drain: Callable[[], Drain]
 ) -> Body:
     """Write cordon and annotation; return the Node.
 
@@ -216,8 +259,10 @@ def _write_cordon(
     has_failed = False
     for _ in range(_ROUNDS):
         node = _check_node(api.get(path))
-        drained = cordon.is_ours(node) and is_drained()
-        patch = cordon.decide_cordon(node, desired, boot, drained=drained)
+        progress = drain() if cordon.is_ours(node) else Drain.NONE
+        if progress is Drain.BEGUN and not desired.cordoned:
+            return node
+        patch = cordon.decide_cordon(node, desired, boot, drained=progress is Drain.DONE)
         if patch is None:
             return node
         try:

@@ -1,6 +1,6 @@
 """Defines the time format of records: RFC 3339, UTC, seconds, ending in Z."""
 
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 from typing import Final, NewType
 
 Timestamp = NewType("Timestamp", str)
@@ -21,6 +21,20 @@ def seconds_since(at: Timestamp, now: Timestamp) -> float:
         return 0.0
     then, today = (datetime.fromisoformat(time.replace("Z", "+00:00")) for time in (at, now))
     return (today - then).total_seconds()
+
+
+def later(at: Timestamp, seconds: float) -> Timestamp:
+    """Return a time plus some seconds, at most the last time there is; empty if it is empty."""
+    try:
+        return at and timestamp_of(datetime.fromisoformat(at[:-1]) + timedelta(seconds=seconds))
+    except OverflowError:
+        return timestamp_of(datetime.max)  # noqa: DTZ901  it is read as UTC
+
+
+def to_the_minute(at: str) -> str:
+    """Format a record's timestamp for people, in UTC and without the year."""
+    day, _, time = at.partition("T")
+    return f"{day[5:]} {time[:5]}Z" if time else day
 
 
 def parse_time(text: str) -> Timestamp:

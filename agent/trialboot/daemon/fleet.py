@@ -11,10 +11,11 @@ from trialboot.config import Config
 from trialboot.core.bootset import Fingerprint
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.facts import BootId
-from trialboot.core.fleet.armed import armed, why_no_permission
+from trialboot.core.fleet.armed import armed, is_answered, why_no_permission
 from trialboot.core.fleet.board import Asked
 from trialboot.core.fleet.looktimes import RARELY, SOON, Remembered, until_look, until_slot_is_back
 from trialboot.core.fleet.recall import why_no_way_back
+from trialboot.core.fleet.reservation import is_overdue
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision, needs_no_permission
 from trialboot.daemon.jobs import Tools
@@ -94,7 +95,7 @@ class FleetLooks:
         trial = self._present()[0].trial
         if self.is_member:  # its entry depends on what runs
             return trial.boot == self._boot or armed(trial) is not None
-        return self._config.node.enabled and not self._config.fleet.lock
+        return self._reserves_slot if self._config.fleet.lock else self._config.node.enabled
 
     @property
     def _config(self) -> Config:
@@ -126,6 +127,9 @@ class FleetLooks:
     def _decide_next(self) -> float | None:
         known, now = self._remembered(), self._host.moment()
         if self._config.fleet.lock:
+            candidate = armed(known.trial)
+            if candidate and self._reserves_slot and not is_answered(candidate, known.asked):
+                return 0.0
             uptime = self._host.uptime()
             return until_slot_is_back(known, boot=self._boot, uptime=uptime, now=now)
         if not self._config.node.enabled:
@@ -138,8 +142,8 @@ class FleetLooks:
 
     @property
     def asked(self) -> Asked | None:
-        """The fleet's last answer in this boot; None without a board."""
-        asked = read_answer(self._host) if self.is_member else None
+        """The fleet's last answer in this boot; None if there is nobody to ask yet."""
+        asked = read_answer(self._host) if self.is_member or self._reserves_slot else None
         trial = self._present()[0].trial
         is_exempt = needs_no_permission(trial) or trial.wants_reboot
         return replace(asked, must_reserve=False) if asked and is_exempt else asked
@@ -158,11 +162,20 @@ class FleetLooks:
     @property
     def why_no_permission(self) -> str:
         """Why a reboot would not try the armed candidate; empty if it would, or none is armed."""
-        return why_no_permission(self._present()[0].trial, self.asked, seen=self.is_member)
+        needs_answer = self.is_member or self._reserves_slot
+        return why_no_permission(self._present()[0].trial, self.asked, seen=needs_answer)
+
+    @property
+    def _reserves_slot(self) -> bool:
+        """Whether `may-reboot` needs a FleetLock slot, because a reboot missed the candidate."""
+        trial, host = self._present()[0].trial, self._host
+        if not self._config.fleet.lock or trial.boot != self._boot or trial.wants_reboot:
+            return False
+        return is_overdue(trial, host.moment(), host.uptime())
 
     @property
     def is_member(self) -> bool:
-        """Whether this node uses a rollout board. A FleetLock server is only asked at shutdown."""
+        """Whether this node uses a rollout board."""
         config = self._config
         uses_board = config.node.enabled and not config.fleet.lock
         return uses_board and store.load_membership(self._host).seen

@@ -6,14 +6,17 @@ deleted and registered again has none, and a restored etcd brings an old one bac
 """
 
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Final
 
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.timestamp import NEVER, Timestamp
 from trialboot.core.trial.aroundreboot import AFTER_BOOT, first_desired
 from trialboot.core.trial.node import DesiredState, following
+from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Trial
 from trialboot.daemon.jobs import Tools
+from trialboot.nextboot.fleetmemory import RETRY_REQUEST
 from trialboot.writers import store
 
 NODE: Final = "trialboot-node.service"
@@ -42,6 +45,10 @@ class NodeObject:
         self._pause = FIRST_PAUSE
         self._is_refused = False
         """The API server refused the last attempt by policy."""
+        self._labelled: object = None
+        """What the Node's labels depend on."""
+        self._has_news = self._is_running = False
+        """That has changed since the worker was started; the worker has not ended yet."""
         self.seen_at = NEVER
         """When this process last saw the Node object; empty if it has not."""
 
@@ -79,6 +86,22 @@ class NodeObject:
             return  # it would only be refused again, and the timer is already set
         self._loop.set_timer("node", 0)
 
+    def relabel(self, trial: Trial, outlook: Outlook | None) -> None:
+        """Start the worker if the Node's labels may be outdated. A new verdict changes none."""
+        change = outlook and (outlook.parts, outlook.like)
+        present = (replace(trial, judged=None, story=()), change)
+        if present != self._labelled and self._desired():
+            self._has_news = True
+            self._loop.set_timer("node", 0)
+        self._labelled = present
+
+    def take_retry_request(self) -> bool:
+        """Return whether the worker has found a request for a retry, and delete its note."""
+        if not self._host.exists(RETRY_REQUEST):
+            return False
+        store.remove(self._host, RETRY_REQUEST)
+        return True
+
     def start(self) -> None:
         """Start the node worker, which delivers the desired state or checks the Node.
 
@@ -90,11 +113,15 @@ class NodeObject:
             self._publisher.clear_trouble("node")
             return
         self._loop.set_timer("node", LONGEST_RUN)
+        self._has_news &= self._is_running  # a worker that runs already has read the old trial
+        self._is_running = True
         if not self._jobs.start(NODE):
+            self._is_running = False
             self._loop.set_timer("node", LONGEST_PAUSE)
 
     def end(self, result: str) -> None:
         """Set the timer for the next attempt or check."""
+        self._is_running = False
         if result == "done":
             self._is_refused = False
             self.seen_at = self._host.moment()
@@ -102,7 +129,7 @@ class NodeObject:
         else:
             self._is_refused = self._publisher.was_refused("node")
             self._publisher.add_worker_trouble("node", result, None)
-        if result != "done" or self.is_behind:  # or the desired state has changed meanwhile
+        if result != "done" or self.is_behind or self._has_news:  # or it has changed meanwhile
             self._loop.set_timer("node", self._pause)
             self._pause = min(2 * self._pause, self._longest_pause())
         else:

@@ -132,9 +132,13 @@ class TrialRunner:
         return self._settings.config.policy.probation_seconds
 
     def end_delivery(self, result: str) -> None:
-        """Handle the end of the node worker, which may have stored the time out of service."""
+        """Handle the end of the node worker: the time out of service, a request for a retry."""
         self.node.end(result)
         self._historian.record(self.decision.trial, self.outlook)
+        if self.node.take_retry_request():
+            self.advance(events.Retried(at=self._host.moment()))
+            self._snapshots.mark_stale()
+            self._snapshots.request()
 
     def why_not(self, event: Event) -> str:
         """Return why an operator's request cannot be carried out now; empty if it can."""
@@ -342,6 +346,7 @@ class TrialRunner:
         self._historian.record(trial, self.outlook)
         if before.trial.phase is not trial.phase:
             journal.log_phase(before.trial, trial)
+        self.node.relabel(trial, self.outlook)
         self._publisher.count(counter_of(before, self.decision))
         self._notify()
         self._publisher.write()

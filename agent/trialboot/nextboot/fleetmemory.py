@@ -22,6 +22,8 @@ RESERVATION: Final = f"{store.STATE}/reservation.json"
 """This node's turn, taken before a shutdown: a `Reservation`."""
 REBOOT_INTENT: Final = f"{store.RUN}/reboot-intent.json"
 """When `may-reboot` last asked the worker to reserve this node's turn: a `Timestamp`."""
+RETRY_REQUEST: Final = f"{store.RUN}/retry-request.json"
+"""When the node worker found the request of `kubectl trialboot retry`: a `Timestamp`."""
 
 
 def read_remembered(host: Host, trial: Trial, outlook: Outlook | None) -> Remembered:

@@ -1,12 +1,11 @@
 """Turns the fleet's last answer into plain JSON values, for the state file."""
 
 from collections import Counter
-from datetime import datetime, timedelta
 from typing import Any, Final
 
 from trialboot.core.fleet.board import Asked, Entry, Permission
 from trialboot.core.fleet.decision import is_silent
-from trialboot.core.timestamp import NEVER, timestamp_of
+from trialboot.core.timestamp import NEVER, later
 from trialboot.core.words import Answer, Said
 
 MAX_ENTRIES: Final = 20
@@ -69,13 +68,5 @@ def _trying_since(asked: Asked) -> str | None:
     if asked.fingerprint is None:  # then this node itself may be the one that tries it
         return None
     trials = [entry.at for entry in asked.entries if entry.is_under_way and entry.at]
-    soaks = (_end_of_soak(entry, asked.soak) for entry in asked.entries if entry.soaking)
+    soaks = (later(entry.at, asked.soak) for entry in asked.entries if entry.soaking)
     return min((*trials, *(end for end in soaks if end <= asked.at)), default=None)
-
-
-def _end_of_soak(entry: Entry, soak: float) -> str:
-    start = datetime.fromisoformat(entry.at.replace("Z", "+00:00"))
-    try:
-        return timestamp_of(start + timedelta(seconds=soak))
-    except OverflowError:
-        return timestamp_of(datetime.max)  # noqa: DTZ901  it is read as UTC

@@ -116,7 +116,7 @@ def _ask(host: Host, trial: Trial, armed: Choice) -> Asked:
     if isinstance(candidate, Unknown):
         return replace(asked, permission=Permission(answer=Answer.WAIT, why=candidate.why))
     if config.fleet.lock:
-        return replace(asked, permission=_answer(trial, _ask_lock(host, config)))
+        return replace(asked, permission=_answer(trial, _ask_lock(host, config, trial)))
     claim = Claim(fingerprint=armed.boot_set.fingerprint, candidate=candidate, at=asked.at)
     reservation = read_reservation(host, trial)
     try:
@@ -140,11 +140,17 @@ def _answer(trial: Trial, permission: Permission) -> Permission:
     return overruled(permission) if needs_no_permission(trial) else permission
 
 
-def _ask_lock(host: Host, config: Config) -> Permission:
-    node = fleetlock.read_node_id(host)
-    if isinstance(node, Unknown):
-        return Permission(answer=Answer.AWAY, why=node.why)
-    return fleetlock.before_reboot(config.fleet.lock, config.fleet.group, node)
+def _ask_lock(host: Host, config: Config, trial: Trial) -> Permission:
+    """Ask the FleetLock server for a slot; without an answer, rely on a reserved one."""
+    reservation = read_reservation(host, trial)
+    if why := why_in_vain(reservation):
+        return Permission(answer=Answer.WAIT, why=why)
+    permission = fleetlock.take_slot(host, config.fleet.lock, config.fleet.group)
+    if permission.answer is Answer.AWAY and held_since(reservation, host.moment()):
+        return _RESERVED
+    if reservation and not permission.is_given:
+        service.save_if_possible(lambda: store.save(host, RESERVATION, released(reservation)))
+    return permission
 
 
 def _ask_board(host: Host, config: Config, asked: Asked, claim: Claim, trial: Trial) -> Asked:

@@ -1,7 +1,7 @@
 """trialboot-fleet.service: polls the rollout board, and keeps this node's entry up to date.
 
 The daemon starts it at the times that `core.fleet.looktimes` computes. With a FleetLock server
-there is no board, and this worker gives back the slot that a reboot took.
+there is no board: this worker reserves a slot for `may-reboot`, and gives slots back.
 """
 
 import sys
@@ -28,6 +28,7 @@ from trialboot.core.fleet.reservation import (
     Reservation,
     held_since,
     is_flag_useless,
+    is_overdue,
     released,
     renewed,
     why_in_vain,
@@ -52,6 +53,10 @@ from trialboot.workers import service
 from trialboot.writers import rebootflag, store
 
 _NO_BOARD: Final = Permission(answer=Answer.OFF, why="this cluster has no board")
+_NOT_ASKED: Final = Permission(
+    answer=Answer.GO, why="«trialboot may-reboot» asks the FleetLock server for a slot first"
+)
+_HAS_SLOT: Final = Permission(answer=Answer.GO, why="this node has reserved a FleetLock slot")
 _INTENT_LASTS: Final = 60.0
 """Seconds for which `may-reboot` may still be waiting for its reservation."""
 
@@ -66,10 +71,11 @@ class _Result:
 
 
 def work(host: Host) -> None:
-    """Poll the board, or give the FleetLock slot back, depending on the configuration."""
+    """Poll the board, or reserve or return a FleetLock slot, depending on the configuration."""
     config = read_config(host)
     if config.fleet.lock:
-        _give_slot_back(host, config)
+        if not _reserve_slot(host, config):
+            _give_slot_back(host, config)
     elif config.node.enabled:
         _poll_board(host, config)
     else:  # a node that asks nobody must not wait for an answer
@@ -116,6 +122,7 @@ def _member(host: Host, config: Config, api: Api, trial: Trial, before: Membersh
         is_control_plane = has_control_plane_role(api, node)
     # Package hooks requested the reboot that did not try the candidate, and will not ask again.
     can_call = not is_flag_useless(reservation, control_plane=bool(is_control_plane))
+    is_missed = is_overdue(trial, api.moment(), host.uptime())
     return ThisNode(
         node=node,
         trial=trial,
@@ -124,16 +131,11 @@ def _member(host: Host, config: Config, api: Api, trial: Trial, before: Membersh
         since=since,
         refused=refusal_of(trial, outlook if isinstance(outlook, Outlook) else None),
         late=config.fleet.late_seconds,
-        must_call=can_call and _is_overdue(host, api, since) and not rebootflag.is_others(host),
+        must_call=can_call and is_missed and not rebootflag.is_others(host),
         is_control_plane=is_control_plane,
         reserved=held_since(reservation, host.moment()),
         in_vain=why_in_vain(reservation),
     )
-
-
-def _is_overdue(host: Host, api: Api, since: Timestamp) -> bool:
-    """Return whether the candidate was armed before this boot, so that a reboot has missed it."""
-    return bool(since) and seconds_since(since, api.moment()) > host.uptime()
 
 
 def _with_soak(host: Host, api: Api, board: Board, member: ThisNode) -> ThisNode:
@@ -157,7 +159,7 @@ def _settle(
     now, trial, findings = api.moment(), member.trial, []
     candidate, reservation = armed(trial), read_reservation(host, trial)
     must_reserve = candidate is not None and bool(
-        member.is_control_plane or reservation or _is_overdue(host, api, member.since)
+        member.is_control_plane or reservation or is_overdue(trial, now, host.uptime())
     )
     renews = must_reserve and _take_intent(host)
 
@@ -172,7 +174,7 @@ def _settle(
     if settled is None:
         return None
     (this, finding), subject = findings[-1], _subject(member)
-    _store_reservation(host, this, reservation)
+    _store_reservation(host, trial, this.reserved, reservation)
     parts = subject.parts if subject else ()
     asked = replace(
         empty.asked,
@@ -205,11 +207,13 @@ def _take_intent(host: Host) -> bool:
     return seconds_since(Timestamp(asked_at), host.moment()) < _INTENT_LASTS
 
 
-def _store_reservation(host: Host, this: ThisNode, before: Reservation | None) -> None:
-    """Store the reservation that the board now shows, or that there is none."""
-    candidate, after = armed(this.trial), released(before)
-    if candidate and this.reserved:
-        after = renewed(before, this.trial, candidate, this.reserved)
+def _store_reservation(
+    host: Host, trial: Trial, reserved: Timestamp, before: Reservation | None
+) -> None:
+    """Store since when this node holds its turn; `reserved` is empty if it does not."""
+    candidate, after = armed(trial), released(before)
+    if candidate and reserved:
+        after = renewed(before, trial, candidate, reserved)
     if after is None and host.exists(RESERVATION):
         store.remove(host, RESERVATION)
     elif after != before:
@@ -260,6 +264,30 @@ def _read_trial(host: Host) -> Trial:
 
 
 # --- FleetLock ----------------------------------------------------------------------------------
+
+
+def _reserve_slot(host: Host, config: Config) -> bool:
+    """Answer `may-reboot` once a reboot has missed the candidate; return whether a slot is held.
+
+    A server cannot be asked without taking a slot, so it is asked only on behalf of `may-reboot`.
+    """
+    trial, now = _read_trial(host), host.moment()
+    candidate, before = armed(trial), read_reservation(host, trial)
+    reserved = held_since(before, now)
+    if candidate is None or not is_overdue(trial, now, host.uptime()):
+        _store_reservation(host, trial, reserved, before)
+        return bool(reserved)
+    permission = _HAS_SLOT if reserved else _NOT_ASKED
+    if why := why_in_vain(before):
+        permission = Permission(answer=Answer.WAIT, why=why)
+    elif _take_intent(host):
+        store.remove(host, LOOKED)  # the slot is given back later, even if the answer is lost
+        permission = fleetlock.take_slot(host, config.fleet.lock, config.fleet.group)
+        reserved = now if permission.is_given else NEVER
+    _store_reservation(host, trial, reserved, before)
+    asked = Asked(at=now, permission=permission, fingerprint=candidate.boot_set.fingerprint)
+    _store_answer(host, replace(asked, must_reserve=True, reserved_at=reserved))
+    return bool(reserved)
 
 
 def _give_slot_back(host: Host, config: Config) -> None:

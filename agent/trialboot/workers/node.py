@@ -14,18 +14,28 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from trialboot.cluster.api import SOCKET_SECONDS, Api
-from trialboot.cluster.drain import PodsSeen, look_at_pods
-from trialboot.cluster.node import NodeUpdate, deliver, node_name
-from trialboot.config import read_config
-from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError, StoreError
+from trialboot.cluster.drain import Drain, PodsSeen, look_at_pods
+from trialboot.cluster.node import NodeUpdate, deliver, node_name, withdraw
+from trialboot.config import Config, read_config
+from trialboot.core.errors import (
+    ClusterAwayError,
+    ClusterError,
+    RefusedError,
+    StoreError,
+    TrialbootError,
+)
 from trialboot.core.facts import ApiServer, Unknown
+from trialboot.core.fleet.reservation import why_in_vain
+from trialboot.core.fleet.summary import NodeSummary, summary_of
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.absence import Absence, follow
-from trialboot.core.trial.aroundreboot import AFTER_BOOT, AHEAD
+from trialboot.core.trial.aroundreboot import AFTER_BOOT, AHEAD, OBSERVING
 from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.outlook import Outlook
 from trialboot.host.door import Host
 from trialboot.host.output import complain
 from trialboot.host.record_repair import repair
+from trialboot.nextboot.fleetmemory import RETRY_REQUEST, read_reservation
 from trialboot.workers import service
 from trialboot.writers import store
 
@@ -33,6 +43,8 @@ _OVERRULED: Final = (
     "the cordon was taken off again and again: it stays off until this node has proven itself or "
     "another trial begins"
 )
+_LEAVING_SECONDS: Final = 2.0
+"""The timeout of each wait for the API server while the package is being removed."""
 
 
 def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
@@ -45,25 +57,25 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
     desired, boot = _read_desired(host), host.boot_id()
     if desired is None or desired.boot != boot:
         return  # the desired state of another boot may not apply to this one
-    config = read_config(host).node
+    config = read_config(host)
+    summary = _read_summary(host, config, desired)
     before = store.load_delivered(host)
     sent = before.notices if isinstance(before, store.Delivered) else ()
-    with Api(host, config.kubeconfig or None, timeout=timeout) as api, _track_api(host, api):
-        name = node_name(api, config.name or None)
+    with Api(host, config.node.kubeconfig or None, timeout=timeout) as api, _track_api(host, api):
+        name = node_name(api, config.node.name or None)
         result = deliver(
             api,
             name,
             desired,
             boot=boot,
             done=_settled(before, desired).union(sent),
-            is_drained=cache(lambda: _is_drained(host, api, name)),
+            drain=cache(lambda: _look_for_drain(host, api, name)),
+            summary=summary,
+            has_left=summary is None,
         )
         is_look = isinstance(before, store.Delivered) and before.desired == desired
         _follow_absence(host, desired, result, now=api.moment(), is_look=is_look)
-    if result.whose or not result.cordoned:
-        service.save_if_possible(
-            lambda: store.remove(host, store.PODS)
-        )  # the next cordon starts afresh
+    _follow_up(host, result)
     notices = (*sent, *sorted(result.notices))[-store.NOTICES_REMEMBERED :]
     why = "; ".join(str(error) for error in result.trouble)
     if not all(isinstance(error, RefusedError) for error in result.trouble):
@@ -84,6 +96,45 @@ def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
             complain(_OVERRULED)
     if why:
         raise RefusedError(why)
+
+
+def leave(host: Host) -> None:
+    """Remove our labels and our condition from the Node, in one brief attempt. Never raises."""
+    try:
+        config = read_config(host).node
+        if not config.enabled or not host.exists(store.DELIVERED):
+            return
+        with Api(host, config.kubeconfig or None, timeout=_LEAVING_SECONDS) as api:
+            name = node_name(api, config.name or None)
+            if withdraw(api, name):
+                complain(f"the node stays cordoned; «kubectl uncordon {name}» ends that")
+    except TrialbootError as error:
+        complain(f"the Node may keep trialboot's labels and its condition BootProven: {error}")
+
+
+def _read_summary(host: Host, config: Config, desired: DesiredState) -> NodeSummary | None:
+    """Return the summary to publish; None once a disarmed node has its boot loader back."""
+    trial, outlook = store.read_trial(host), store.load(host, store.OUTLOOK, Outlook)
+    if desired.reason == OBSERVING and not trial.pinned:
+        return None
+    return summary_of(
+        trial,
+        outlook if isinstance(outlook, Outlook) else None,
+        late=config.fleet.late_seconds,
+        has_lock=bool(config.fleet.lock),
+        in_vain=why_in_vain(read_reservation(host, trial)),
+    )
+
+
+def _follow_up(host: Host, result: NodeUpdate) -> None:
+    """Pass a request for a retry on to the daemon, and end the watch for a drain."""
+    if result.unlabelled:
+        complain(f"the Node's labels were not written: {result.unlabelled}")
+    if result.retry:
+        service.save_if_possible(lambda: store.save(host, RETRY_REQUEST, host.moment()))
+    if (result.whose and not result.awaits_drain) or not result.cordoned:
+        # The next cordon starts afresh.
+        service.save_if_possible(lambda: store.remove(host, store.PODS))
 
 
 def _read_desired(host: Host) -> DesiredState | None:
@@ -118,8 +169,11 @@ def _follow_absence(
         service.save_if_possible(lambda: store.save(host, store.ABSENCE, absence))
 
 
-def _is_drained(host: Host, api: Api, name: str) -> bool:
-    """Return whether somebody has drained this node since trialboot cordoned it."""
+def _look_for_drain(host: Host, api: Api, name: str) -> Drain:
+    """Return how far somebody has drained this node since trialboot cordoned it.
+
+    Single evictions may have another cause, so they count as a drain only until `AFTER_BOOT`.
+    """
     before = store.load(host, store.PODS, PodsSeen)
     absence = store.load(host, store.ABSENCE, Absence)
     since = api.moment()
@@ -134,9 +188,11 @@ def _is_drained(host: Host, api: Api, name: str) -> bool:
         service.save_if_possible(
             lambda: store.remove(host, store.PODS)
         )  # it may be too old to ask about
-        return False
+        return Drain.NONE
     service.save_if_possible(lambda: store.save(host, store.PODS, seen))
-    return seen.drained
+    if seen.drained:
+        return Drain.DONE
+    return Drain.BEGUN if seen.evicted and host.uptime() < AFTER_BOOT else Drain.NONE
 
 
 def _settled(before: object, desired: DesiredState) -> frozenset[str]:

@@ -14,11 +14,12 @@ from trialboot.loaders.choice import is_controlled, loader_to_give_back
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
 from trialboot.loaders.menu_files import read_menu
 from trialboot.workers import service
+from trialboot.workers.node import leave
 from trialboot.writers import aptprotection, store
 
 
 def work(host: Host) -> None:
-    """Delete our one-shot, our menu entry, our default and our apt configuration."""
+    """Delete our one-shot, our menu entry, our default, our apt configuration and our labels."""
     try:
         _give_back(host)
         service.save_if_possible(lambda: _repin_on_reinstall(host))
@@ -27,6 +28,7 @@ def work(host: Host) -> None:
             raise
     finally:
         aptprotection.unprotect(host)
+    leave(host)
 
 
 def _repin_on_reinstall(host: Host) -> None:

@@ -24,9 +24,8 @@ def test_the_answer_comes_with_its_age(shell: Shell) -> None:
     armed = trial(Phase.ARMED, candidate=NEW)
     shell.knows(state(armed, asked=ASKED, is_member=True, no_permission=FIRST))
     assert shell.run("fleet") == 0
-    *_, reboot, _, age = shell.out.splitlines()
-    assert reboot.endswith(f"and 6.1-new waits: {FIRST}.")
-    assert age == "Asked 4 minutes ago; each reboot asks again."
+    assert shell.out.startswith(f"WAITING: {FIRST}\n")
+    assert "  asked      4 minutes ago\n" in shell.out
     assert [call[-1] for call in shell.calls] == ["LookAtBoard"]
 
 
@@ -73,7 +72,7 @@ def test_a_fleetlock_server_is_named(shell: Shell) -> None:
     shell.configure('[fleet]\nlock = "https://locks.example.com"\n')
     assert shell.run("fleet") == 0
     assert shell.out == (
-        "Each reboot that could try a change asks the FleetLock server https://locks.example.com.\n"
+        "FLEETLOCK: each reboot that tries a change asks https://locks.example.com\n"
     )
 
 
@@ -81,4 +80,4 @@ def test_a_configuration_with_a_mistake_hides_no_answer(shell: Shell) -> None:
     shell.knows(state(trial(Phase.STEADY)))
     shell.configure("[fleet\n")
     assert shell.run("fleet") == 0
-    assert shell.out.startswith("This node has no rollout board")
+    assert shell.out.startswith("NO BOARD")

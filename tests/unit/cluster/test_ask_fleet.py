@@ -233,7 +233,7 @@ def test_a_cluster_that_is_away_holds_no_reboot_up(single, server, capsys):
 def test_the_cordon_of_somebody_else_stays_his(single, server):
     server.cordon_as("kubectl-cordon")
     single.asks()
-    assert "annotations" not in server.nodes["node-a"]["metadata"]
+    assert "trialboot.io/cordoned" not in server.nodes["node-a"]["metadata"]["annotations"]
 
 
 @pytest.mark.parametrize("jobs", ["  9 poweroff.target start waiting\n", "no jobs\n"])

@@ -14,6 +14,7 @@ from trialboot.cluster.cordon import OWNERSHIP
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
 from trialboot.core.facts import ApiServer as Met
 from trialboot.core.trial.absence import Absence
+from trialboot.core.trial.aroundreboot import AFTER_BOOT
 from trialboot.host.door import Host
 from trialboot.workers import node
 from trialboot.writers import store
@@ -195,13 +196,49 @@ def test_a_drain_in_a_trial_is_kept_and_says_how_it_ends(
     assert server.nodes["node-a"]["spec"] == {}
 
 
-def test_a_pod_that_has_to_make_room_is_no_drain(
+def _hold_up_drain(host: Host, pods: Pods) -> None:
+    """Evict one of two pods, as a drain does if a PodDisruptionBudget protects the other."""
+    write(host.root, "/proc/uptime", "100.00 0.00\n")
+    pods.add("protected", "node-a")
+    pods.evict("web")
+    pods.end("web")
+
+
+def test_drain_that_a_disruption_budget_holds_up_keeps_the_cordon(
     host: Host, server: ApiServer, cordoned: Pods
 ) -> None:
-    cordoned.add("other", "node-a")
-    cordoned.evict("web")
-    cordoned.end("web")
-    assert not _prove(host, server)[0]
+    _hold_up_drain(host, cordoned)
+    is_cordoned, told = _prove(host, server)
+    assert is_cordoned
+    assert "the node stays cordoned for a drain that has begun" in told
+    node.work(host)
+    cordoned.evict("protected")
+    node.work(host)
+    write(host.root, "/proc/uptime", f"{AFTER_BOOT:.2f} 0.00\n")
+    node.work(host)
+    assert server.nodes["node-a"]["spec"] == {"unschedulable": True}
+    assert OWNERSHIP not in server.nodes["node-a"]["metadata"]["annotations"]
+
+
+def test_single_eviction_delays_the_uncordon_for_a_limited_time(
+    host: Host, server: ApiServer, cordoned: Pods
+) -> None:
+    _hold_up_drain(host, cordoned)
+    assert _prove(host, server)[0]
+    write(host.root, "/proc/uptime", f"{AFTER_BOOT:.2f} 0.00\n")
+    node.work(host)
+    assert server.nodes["node-a"]["spec"] == {}
+    assert not host.exists(store.PODS)
+
+
+def test_operator_can_end_the_wait_for_a_drain(
+    host: Host, server: ApiServer, cordoned: Pods
+) -> None:
+    _hold_up_drain(host, cordoned)
+    _prove(host, server)
+    server.uncordon_as("kubectl-uncordon")
+    node.work(host)
+    assert server.nodes["node-a"]["spec"] == {}
 
 
 def test_a_drain_from_before_the_reboot_is_not_one_of_this_trial(

@@ -19,7 +19,7 @@ from trialboot.core.errors import ClusterAwayError, RefusedError
 from trialboot.core.fleet.board import Asked, Membership, Permission, Recall
 from trialboot.core.fleet.look import Looked
 from trialboot.core.fleet.looktimes import RARELY, SOON
-from trialboot.core.trial.values import Decision
+from trialboot.core.trial.values import Decision, Moment
 from trialboot.core.words import Answer
 from trialboot.daemon.fleet import LONGEST_RUN, FleetLooks
 from trialboot.nextboot.fleetmemory import LOOKED
@@ -219,6 +219,22 @@ def test_with_a_lock_the_slot_is_given_back_once_in_each_boot(desk: FleetDesk) -
     assert desk.later(3 * DAY) == [10]
     desk.arms()
     assert (desk.fleet.asked, desk.fleet.why_no_permission) == (None, "")
+
+
+def test_with_a_lock_a_missed_candidate_needs_an_answer_before_the_next_reboot(
+    desk: FleetDesk,
+) -> None:
+    desk.config = Config(fleet=Fleet(lock="http://127.0.0.1:1"))
+    story = (Moment(at=at(0), boot=trials.LATER, text="armed"),)
+    desk.decision = Decision(trial=replace(trials.WAITING, story=story))
+    assert "has not been asked yet" in desk.fleet.why_no_permission
+    assert desk.later(20) == [10]
+    assert desk.fleet.why_no_permission == NO.permission.why
+    desk.permission = GO.permission
+    desk.loop.set_timer("fleet", 0)  # as may-reboot does
+    assert desk.later(20) == [10]
+    assert desk.fleet.why_no_permission == ""
+    assert desk.later(DAY) == []
 
 
 # --- what follows from the answer ---------------------------------------------------------------

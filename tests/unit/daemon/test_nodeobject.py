@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.unit.core.fleet.nodes import BLESSED, NOT_SURE, WAITING
 from tests.unit.daemon.desk import Desk
 from trialboot.core.errors import ClusterAwayError, RefusedError
 from trialboot.core.facts import BootId
@@ -19,6 +20,7 @@ from trialboot.daemon.nodeobject import (
     SOON,
     NodeObject,
 )
+from trialboot.nextboot.fleetmemory import RETRY_REQUEST
 from trialboot.writers import store
 
 HOUR = 3600
@@ -99,6 +101,33 @@ def test_a_node_that_is_to_be_free_is_looked_at_once_a_day(desk: NodeDesk) -> No
     assert desk.node.seen_at == desk.host.moment()
     assert desk.later(DAILY - HOUR) == 0
     assert desk.later(DAILY) == 1
+
+
+def test_labels_follow_the_trial_but_not_its_verdicts(desk: NodeDesk) -> None:
+    desk.node.tell(FREE)
+    desk.node.relabel(BLESSED, None)
+    assert desk.later(HOUR) == 1
+    desk.node.relabel(NOT_SURE, None)
+    assert desk.later(HOUR) == 0
+    desk.node.relabel(WAITING, None)
+    assert desk.later(HOUR) == 1
+
+
+def test_change_while_the_worker_runs_reaches_the_labels(desk: NodeDesk) -> None:
+    """systemd merges the second start into the job that has read the old trial."""
+    desk.end = lambda _result: None
+    desk.node.tell(FREE)
+    desk.later(1)
+    desk.node.relabel(WAITING, None)
+    desk.later(1)
+    desk.end = desk.node.end
+    desk.node.end("done")
+    assert desk.later(HOUR) == 1
+
+
+def test_request_for_a_retry_is_taken_once(desk: NodeDesk) -> None:
+    store.save(desk.host, RETRY_REQUEST, AT)
+    assert [desk.node.take_retry_request() for _ in range(2)] == [True, False]
 
 
 def test_a_cordon_of_somebody_else_is_looked_at_until_it_is_gone(desk: NodeDesk) -> None:

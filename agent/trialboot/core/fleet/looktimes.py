@@ -136,6 +136,8 @@ def until_slot_is_back(
     if has_given and asked_at <= known.membership.looked_at <= now:
         return None
     trial, claim = known.trial, known.membership.claim
+    if held_since(known.reservation, now):
+        return SOON
     if trial.boot != boot or why_keep_slot(trial, claim, now=now, uptime=uptime):
         return SOON
     return 0.0

@@ -16,13 +16,15 @@ from trialboot.core.fleet.settings import parse_rules
 from trialboot.core.timestamp import NEVER, parse_time
 from trialboot.core.words import Said
 
+NAMESPACE: Final = "trialboot-system"
+NAME: Final = "trialboot-fleet"
 MAX_BYTES: Final = 4096
 """The maximum size of an entry that the admission policy lets a node write."""
 MAX_PARTS_BYTES: Final = 2700
 """The bytes of an entry reserved for `parts`, as JSON. The rest suffices for the other keys."""
 
 _NODE: Final = "node."
-_NOTE: Final = "note."
+NOTE: Final = "note."
 """The key prefix of an entry written by a person or another program. It stays in the name."""
 
 _LONGEST: Final = 16384
@@ -59,7 +61,7 @@ def _name_of(key: str) -> str:
     """Return the author of the entry with this key; empty if the key is not that of an entry."""
     if key.startswith(_NODE):
         return printable(key.removeprefix(_NODE))
-    return printable(key) if key.startswith(_NOTE) else ""
+    return printable(key) if key.startswith(NOTE) else ""
 
 
 def _describe_unread(found: Mapping[str, object]) -> Iterator[str]:

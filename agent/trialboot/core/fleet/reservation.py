@@ -1,7 +1,8 @@
 """Decides when a node takes its turn before it goes down, and when it stops asking for reboots.
 
 A node normally asks during its shutdown. One that carries the API server, or the way to it, gets
-no answer then. It reserves its turn beforehand, and the shutdown relies on that.
+no answer then. It reserves its turn beforehand, and the shutdown relies on that. So does any node
+whose last reboot did not try the change, on a board or with a FleetLock server.
 """
 
 from dataclasses import replace
@@ -10,6 +11,7 @@ from typing import Final
 from trialboot.core.bootset import Fingerprint
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId
+from trialboot.core.fleet.armed import armed, armed_since
 from trialboot.core.timestamp import NEVER, Timestamp, seconds_since
 from trialboot.core.trial.values import Choice, Trial
 from trialboot.core.words import Phase
@@ -50,6 +52,11 @@ def current(stored: Reservation | None, trial: Trial) -> Reservation | None:
     if stored.boot == trial.boot:
         return stored
     return replace(stored, boot=trial.boot, is_held=False, missed=stored.missed + stored.is_held)
+
+
+def is_overdue(trial: Trial, now: Timestamp, uptime: float) -> bool:
+    """Return whether the candidate was armed before this boot, so that a reboot has missed it."""
+    return armed(trial) is not None and seconds_since(armed_since(trial), now) > uptime
 
 
 def held_since(reservation: Reservation | None, now: Timestamp) -> Timestamp:

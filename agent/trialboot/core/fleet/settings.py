@@ -27,7 +27,7 @@ def parse_rules(data: Mapping[str, str]) -> tuple[Rules, dict[str, Unknown]]:
     gate = _parse_gate(data.get("gate", Gate.ASKS))
     soak = _parse_soak(data["soak"]) if "soak" in data else _DEFAULT.soak
     failures = _parse_failures(data["failures"]) if "failures" in data else _DEFAULT.failures
-    recall = [_parse_recall(text) for text in _SEPARATOR.split(data.get("recall", "")) if text]
+    recall = [*map(_parse_recall, recall_texts(data.get("recall", "")))]
     unread = next((each for each in recall if isinstance(each, Unknown)), None)
     strange = {key: _strange_key(key) for key in data if key not in _SETTINGS}
     misspelled = next((key for key in strange if key.lower() in _SETTINGS), "")
@@ -44,6 +44,11 @@ def parse_rules(data: Mapping[str, str]) -> tuple[Rules, dict[str, Unknown]]:
         recall=tuple(each for each in recall if isinstance(each, str) and each),
     )
     return rules, {key: value for key, value in found.items() if isinstance(value, Unknown)}
+
+
+def recall_texts(setting: str) -> list[str]:
+    """Split the setting `recall` into the texts of its parts."""
+    return [text for text in _SEPARATOR.split(setting) if text]
 
 
 def _strange_key(key: str) -> Unknown:

@@ -19,7 +19,8 @@ AFTER_BOOT: Final = 1800.0
 
 During this time a cordoned Node is checked every 45 seconds.
 """
-_OBSERVING: Final = "Observing"
+OBSERVING: Final = "Observing"
+"""The reason of the desired state of a node that was disarmed."""
 
 
 def before_trial(trial: Trial, candidate: Choice, at: Timestamp) -> DesiredState:
@@ -37,7 +38,7 @@ def first_desired(trial: Trial, before: DesiredState | None, at: Timestamp) -> D
     """
     if before is None or (before.boot == trial.boot and before.reason != AHEAD):
         return None
-    if before.reason == _OBSERVING:
+    if before.reason == OBSERVING:
         return replace(before, boot=trial.boot, at=at, notices=())
     reason, words = _standing(trial)
     tell = tell_cluster(trial, at, reason, words, cordon=trial.cordon)

@@ -15,6 +15,7 @@ from trialboot.core.words import Outcome
 
 CLAIM = Claim(fingerprint=trials.NEW.boot_set.fingerprint, candidate=NEW, at=at(10))
 WAITING = trials.WAITING
+RECOVERED = trials.RECOVERED
 BLESSED = replace(trials.BLESSED, judged=trials.SOUND)
 NOT_SURE = replace(BLESSED, judged=Verdict(outcome=Outcome.UNSURE, reasons=("no answer",)))
 CRASHED = replace(

@@ -21,6 +21,7 @@ from trialboot.core.fleet.looktimes import (
     until_slot_is_back,
     why_keep_slot,
 )
+from trialboot.core.fleet.reservation import Reservation
 from trialboot.core.trial.values import Choice, Trial
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Answer, Phase
@@ -120,6 +121,12 @@ def test_a_slot_is_given_back_after_a_reboot_that_was_called_off() -> None:
     assert until_back(replace(given, membership=replace(SEEN, looked_at=at(2)))) is None
     ahead = replace(SEEN, looked_at="2036-01-01T00:00:00Z")
     assert until_back(replace(given, membership=ahead)) == 0
+
+
+def test_reserved_slot_is_kept_until_the_reservation_expires() -> None:
+    held = Reservation(fingerprint=CLAIM.fingerprint, boot=trials.HERE, at=at(1), is_held=True)
+    assert until_back(replace(PROVEN, reservation=held)) == SOON
+    assert until_back(replace(PROVEN, reservation=replace(held, at=at(0)))) == 0
 
 
 def test_a_slot_is_kept_while_the_trial_does_not_know_this_boot() -> None:

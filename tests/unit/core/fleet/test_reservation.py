@@ -14,12 +14,14 @@ from trialboot.core.fleet.reservation import (
     current,
     held_since,
     is_flag_useless,
+    is_overdue,
     released,
     renewed,
     why_in_vain,
     without_answer,
 )
-from trialboot.core.words import Said
+from trialboot.core.trial.values import Moment
+from trialboot.core.words import Phase, Said
 
 HELD = renewed(None, WAITING, trials.NEW, at(10))
 SECOND, THIRD = (replace(WAITING, boot=BootId(name)) for name in ("second", "third"))
@@ -74,3 +76,9 @@ def test_flag_is_not_raised_for_shutdowns_that_get_no_answer() -> None:
             is_flag_useless(each, control_plane=control_plane) for each in (None, once, twice)
         ]
         assert found == expected
+
+
+def test_candidate_is_overdue_if_it_was_armed_before_this_boot() -> None:
+    armed = replace(WAITING, story=(Moment(at=at(0), boot=WAITING.boot, text="armed"),))
+    assert [is_overdue(armed, at(10), uptime) for uptime in (599, 600)] == [True, False]
+    assert not is_overdue(replace(armed, phase=Phase.TRIAL), at(10), 5)
