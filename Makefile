@@ -94,7 +94,7 @@ format: set-up  ## format the code as the linters want it
 picture: set-up  ## play the incident on a virtual machine, and draw its terminal: docs/incident.svg
 	$(RUN) -m tests.vm.picture
 
-renew: PLACE = tests/unit/screens tests/unit/scenarios tests/unit/packaging/test_completions.py tests/unit/packaging/test_package_hook.py tests/unit/test_architecture.py tests/unit/test_documents.py
+renew: PLACE = tests/unit/kubectl tests/unit/screens tests/unit/scenarios tests/unit/packaging/test_completions.py tests/unit/packaging/test_package_hook.py tests/unit/test_architecture.py tests/unit/test_documents.py
 renew: set-up  ## regenerate the files that tests compare with the program: screens, completions, the table of metrics, a diagram; review the diff
 	TRIALBOOT_RENEW=1 $(PYTHON) -m pytest -q --numprocesses=2 --dist=loadfile -m "not hypothesis and not deep" $(PLACE)
 

@@ -111,7 +111,7 @@ def test_nobody_follows_a_node_that_freezes_in_its_soak(cluster: Cluster) -> Non
                 lambda: waits_because(cluster, "n2", "n1 is silent"),
                 timeout=420,
             )
-            assert "silent   n1" in cluster.nodes["n2"].ask("fleet")[1]
+            assert cluster.nodes["n2"].ask("fleet")[1].startswith("WAITING: n1 is silent")
             cluster.reboot("n2")  # by somebody who does not ask
             assert release not in cluster.booted["n2"]
         cluster.wait("n1 confirms", lambda: cluster.said("n1").get("is") == "sound", timeout=420)
