@@ -40,6 +40,7 @@ _IMPORTS: Final = (
 """Loads every library that the daemon and its workers need."""
 _BUS: Final = ("org.freedesktop.DBus", "/org/freedesktop/DBus", "org.freedesktop.DBus")
 _UPDATE_GRUB: Final = "/usr/sbin/update-grub"
+_LABELS: Final = "/usr/lib/trialboot/selinux-labels"
 _STOP_SECONDS: Final = 300.0
 _GIVE_BACK_SECONDS: Final = 600.0
 
@@ -83,11 +84,18 @@ def install(host: Host, environment: Environment | None = None, *, dry_run: bool
     units = [path.removeprefix(_UNITS) for path in new if path.startswith(_UNITS)]
     if names := [unit for unit in units if b"\n[Install]\n" in wanted[f"{_UNITS}{unit}"]]:
         host.run(("systemctl", "--no-reload", "enable", *names))
+    _label(host, "add")
     if systemd.is_systemd_here(host):
         _start(host, is_first=is_first)
     localfiles.finish(host, changes, wanted)
     log("installed; «trialboot status» shows what it sees, «trialboot uninstall» removes it")
     return 0
+
+
+def _label(host: Host, verb: str) -> None:
+    """Add or remove the SELinux labels of the vault, if the host has a policy."""
+    if host.exists("/etc/selinux/config") and host.exists(_LABELS):
+        host.run((_LABELS, verb), timeout=_STOP_SECONDS)
 
 
 def _check_host(host: Host) -> None:
@@ -149,6 +157,7 @@ def uninstall(host: Host, environment: Environment | None = None) -> int:
                 dropins.remove(host, setting)
             except HostError as error:
                 log(str(error))
+    _label(host, "remove")
     host.run((localfiles.REMOVE,), timeout=_STOP_SECONDS)
     if host.exists(GRUB_CFG) and host.exists(_UPDATE_GRUB):
         host.run((_UPDATE_GRUB,), timeout=_STOP_SECONDS)

@@ -36,3 +36,9 @@ def word_of(command_line: str, key: str) -> str | Unknown:
     """Return the value of `key=` on a command line. The last one counts, as in the kernel."""
     values = [w.partition("=")[2] for w in command_line.split() if w.startswith(f"{key}=")]
     return values[-1] if values else Unknown(f"{key}= is not on the command line")
+
+
+def is_fips(command_line: str) -> bool:
+    """Return whether a command line switches FIPS mode on, as dracut's initrd reads it."""
+    words = [word for word in command_line.split() if word.partition("=")[0] == "fips"]
+    return bool(words) and words[-1] != "fips=0"

@@ -130,3 +130,8 @@ def names_in(host: Host, folder: str, ending: str) -> list[str] | Unknown:
         return []
     except OSError as error:
         return Unknown(f"{folder}: {error.strerror}")
+
+
+def has_dracut(host: Host) -> bool:
+    """Return whether dracut is installed."""
+    return any(host.exists(f"{folder}/dracut") for folder in ("/usr/bin", "/usr/sbin", "/sbin"))

@@ -6,11 +6,13 @@ known-good, never a pattern: with a pattern systemd-boot also chooses entries wi
 """
 
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import ClassVar, Final
 
-from trialboot.core.errors import LoaderError
+from trialboot.core.commandline import is_fips
+from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.bls import is_bad
 from trialboot.core.loaders.keptboot import KeptBoot
@@ -27,7 +29,7 @@ from trialboot.host.efivariables import VARIABLES
 from trialboot.host.files import make_folder, remove_durably, remove_if_empty, write_durably
 from trialboot.host.mounts import mount_of, mounts_of
 from trialboot.loaders.after_failure import against_fallback
-from trialboot.loaders.boot_files import ENTRIES
+from trialboot.loaders.boot_files import ENTRIES, has_dracut
 from trialboot.loaders.entries import (
     check_bootable,
     check_kept,
@@ -91,7 +93,7 @@ class SystemdBoot(Loader):
 
     def install(self, kept: KeptBoot) -> EntryId:
         """Make a kept boot set the known-good entry."""
-        for why in self._against_partition():
+        for why in (*self._against_partition(), *self._against_fips(kept.command_line)):
             raise LoaderError(why)
         path = self._entry_path()
         with replaced_file(path, self._entry(kept)):
@@ -153,6 +155,16 @@ class SystemdBoot(Loader):
             lacking = [name for bit, name in _FEATURES.items() if not features & bit]
             yield from (f"this systemd-boot does not support {name}" for name in lacking)
         yield from self._against_partition()
+        with suppress(HostError):  # `install` checks the command line of what is kept
+            yield from self._against_fips(self.host.read_text("/proc/cmdline"))
+
+    def _against_fips(self, command_line: str) -> Iterator[str]:
+        """Yield why a kept kernel would halt: systemd-boot passes no `BOOT_IMAGE=` to name it."""
+        if is_fips(command_line) and has_dracut(self.host):
+            yield (
+                "in FIPS mode dracut's initrd finds a kept kernel only under GRUB: under "
+                "systemd-boot the known-good would halt"
+            )
 
     def _against_variables(self) -> Iterator[str]:
         """Check the file system's own options: the snapshot worker's /sys is always read-only."""

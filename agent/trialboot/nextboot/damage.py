@@ -15,9 +15,10 @@ from trialboot.host.door import Host
 from trialboot.host.hashes import cached_sha256, is_module, read_tree
 from trialboot.loaders import own_entry
 from trialboot.nextboot.detail import NextBootContext, read_kept
-from trialboot.nextboot.snapshot import try_read
+from trialboot.nextboot.snapshot import known, try_read
 from trialboot.nextboot.wayback import lost_partition
 from trialboot.writers.vault import (
+    fips,
     layout,
     linkedmodules,
     moduletrees,
@@ -45,6 +46,7 @@ def find_damage(
         for why in (
             *_changed_files(context, good),
             *_initrd_damage(context, good),
+            _missing_hmac(context.host, good),
             _changed_firmware(context, good, base),
             *_modules_damage(context, good),
             *_menu_damage(context, good),
@@ -109,6 +111,13 @@ def _initrd_damage(context: NextBootContext, good: BootSet) -> Iterator[str]:
     if isinstance(context.menu, Menu) and context.menu.loader == SYSTEMD_BOOT:
         misplaced = try_read(lambda: secondinitrd.is_misplaced(context.host, good.fingerprint))
         yield f"the kernel does not find the kept {parts.SECOND}" if misplaced is True else ""
+
+
+def _missing_hmac(host: Host, good: BootSet) -> str:
+    why = try_read(
+        lambda: fips.why_it_halts(host, known(parts.read_manifest(host, good.fingerprint)))
+    )
+    return "" if isinstance(why, Unknown) else why
 
 
 def _changed_firmware(context: NextBootContext, good: BootSet, base: BootDetail | Unknown) -> str:

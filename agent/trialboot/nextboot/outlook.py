@@ -43,6 +43,7 @@ from trialboot.nextboot.candidate import read_candidate
 from trialboot.nextboot.contract import read_why_no_trial
 from trialboot.nextboot.damage import find_crowding, find_damage, find_lack
 from trialboot.nextboot.detail import NextBootContext, read_detail, read_kept
+from trialboot.nextboot.keptboots import read_kept_boots
 from trialboot.nextboot.laststart import read_last_start
 from trialboot.nextboot.rehearsed import Rehearsed, read_rehearsed
 from trialboot.nextboot.snapshot import known, try_read
@@ -138,6 +139,7 @@ def read_outlook(
         unrehearsed=tried.is_due,
         taken_with=tried.taken_with,
         provisional=provisional,
+        kept_boots=read_kept_boots(host, booted, remember=remember),
     )
 
 
@@ -354,7 +356,7 @@ def _not_bound(context: NextBootContext) -> tuple[str, ...]:
     if not is_ours or isinstance(word_of(line, FIRMWARE_WORD), Unknown):
         return ()
     if second_initrd_ran(context.host):
-        why = "they could not be bound, and may be the packages' own (dmesg | grep trialboot)"
+        why = "some may be the packages' own (dmesg | grep trialboot)"
         return tuple(
             f"{kind} of the known-good that runs: {why}" for kind in left_uncovered(context.host)
         )

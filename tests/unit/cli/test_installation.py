@@ -308,3 +308,11 @@ def test_a_damaged_list_stops_an_installation(machine: Machine) -> None:
     with pytest.raises(HostError, match="cannot be read"):
         machine.install()
     assert ORIGIN in machine.files()
+
+
+def test_selinux_labels_are_added_and_removed_with_the_files(tmp_path: Path) -> None:
+    machine = Machine(tmp_path)
+    machine.write("/etc/selinux/config", "SELINUX=enforcing\n")
+    assert "/usr/lib/trialboot/selinux-labels add" in machine.install()
+    machine.uninstall()
+    assert "/usr/lib/trialboot/selinux-labels remove" in machine.ran

@@ -592,6 +592,26 @@ def test_a_kept_boot_set_that_is_gone_is_unknown(host: Debian) -> None:
     )
 
 
+def test_a_kept_entry_counts_as_booted_once_it_has(host: Debian) -> None:
+    good, trial = pinned(host)
+    assert look(host, trial).kept_boots == ()
+    boot_known_good(host, good)
+    assert look(host, trial).kept_boots == (good.fingerprint,)
+    host.boots(OLD, boot=BootId("3" * 32))
+    later = look(host, trial)
+    assert isinstance(later.running, Choice)
+    assert (later.running.entry != KNOWN_GOOD, later.kept_boots) == (True, (good.fingerprint,))
+
+
+def test_a_kept_kernel_without_its_hmac_is_damage_in_fips_mode(host: Debian) -> None:
+    good = replace(set_of(look(host).running), command_line="ro fips=1")
+    keep(host, good)
+    trial = Trial(known_good=good, pinned=True)
+    assert "FIPS" not in " ".join(look(host, trial).damage)
+    host.write(f"/boot/.vmlinuz-{OLD}.hmac", f"{'a' * 128}  vmlinuz-{OLD}\n")
+    assert "would halt in FIPS mode" in " ".join(look(host, trial).damage)
+
+
 def test_a_known_good_whose_initrd_ran_no_hook_of_ours_is_told(host: Debian) -> None:
     good, trial = pinned(host)
     words = parts.boot_files(host.host, good.fingerprint).command_line
@@ -601,7 +621,7 @@ def test_a_known_good_whose_initrd_ran_no_hook_of_ours_is_told(host: Debian) -> 
     assert "known-good" not in " ".join(look(host, trial).not_seen)
     host.write("/run/trialboot/kept-modules-left", "")
     told = look(host, trial).not_seen[0]
-    assert told.startswith("modules of the known-good that runs: they could not be bound")
+    assert told.startswith("modules of the known-good that runs: some may be the packages'")
 
 
 def test_a_rebuilt_initrd_of_the_same_kernel_is_a_candidate_and_harms_nothing_kept(

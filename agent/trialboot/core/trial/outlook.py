@@ -2,6 +2,7 @@
 
 from typing import ClassVar
 
+from trialboot.core.bootset import Fingerprint
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.nextboot.change import Change
@@ -17,7 +18,7 @@ from trialboot.core.trial.values import Choice
 class Outlook:
     """The boot side of a snapshot, small enough for the memory of the daemon."""
 
-    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"provisional"})
+    LEFT_OUT: ClassVar[frozenset[str]] = frozenset({"provisional", "kept_boots"})
 
     taken_at: Timestamp
     boot: BootId
@@ -69,6 +70,8 @@ class Outlook:
     """`Manifest.seen` of the CNI programs that the kernel of `wanted` accepted in a rehearsal."""
     provisional: str = ""
     """Why the base of `changes` has never booted with its present files; empty if it has."""
+    kept_boots: tuple[Fingerprint, ...] = ()
+    """The last boot sets that this host has booted from the known-good's entry."""
 
 
 def booted_of(outlook: Outlook) -> Booted:

@@ -17,7 +17,7 @@ from trialboot.host.hashes import Cache, file_sha256
 from trialboot.host.trees import link_file, paths_of, remove_tree
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
 from trialboot.loaders.menu_files import KEPT_FIRMWARE, boot_sets, read_menu
-from trialboot.writers.vault import manifest
+from trialboot.writers.vault import fips, manifest
 from trialboot.writers.vault.layout import (
     DEVICETREE,
     KERNEL,
@@ -87,6 +87,8 @@ def verify(host: Host, fingerprint: Fingerprint) -> None:
     folders = boot_folder(host, fingerprint), tree_folder(host, fingerprint)
     with errors_as(VaultError):
         read_again(lambda: check(*folders, kept_set, {}))
+        if why := fips.why_it_halts(host, kept_set):
+            raise VaultError(why)
 
 
 def load(host: Host, fingerprint: Fingerprint) -> BootSet | Unknown:
@@ -159,6 +161,8 @@ def _build(host: Host, boot_set: BootSet, sources: Sources, cache: Cache) -> Non
         modules = tree / "modules" / boot_set.release
         link_or_copy_tree(host, host.path(sources.modules), modules, cache)
         module_files = fill_draft(host, boot_set, sources.modules, modules, cache)
+    earlier = read_manifest(host, boot_set.fingerprint)
+    hmac = "" if isinstance(earlier, Unknown) else earlier.hmac
     kept_set = KeptBootSet(
         boot_set=boot_set,
         initrds=tuple(file_sha256(boot / name) for name in initrd_names(len(sources.initrds))),
@@ -166,6 +170,7 @@ def _build(host: Host, boot_set: BootSet, sources: Sources, cache: Cache) -> Non
         firmware=bool(sources.firmware),
         modules=boot_set.release if sources.modules else "",
         module_files=module_files,
+        hmac=fips.keep_hmac(host, boot_set, (sources.kernel, sources.modules), boot, hmac),
     )
     check(boot, tree, kept_set, cache)
     manifest.write(boot, kept_set, host.now())

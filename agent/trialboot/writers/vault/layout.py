@@ -15,12 +15,13 @@ from trialboot.host.door import Host
 from trialboot.host.files import opened
 from trialboot.host.hashes import Cache
 from trialboot.host.trees import link_tree
+from trialboot.loaders.boot_files import has_dracut
 from trialboot.loaders.menu_files import KEPT_FIRMWARE
 from trialboot.writers.vault.room import check_room
 
 KERNEL: Final = "vmlinuz"
+HMAC: Final = f".{KERNEL}.hmac"
 DEVICETREE: Final = "devicetree.dtb"
-_DRACUT: Final = ("/usr/bin/dracut", "/usr/sbin/dracut", "/sbin/dracut")
 
 
 def firmware_of(fingerprint: Fingerprint) -> str:
@@ -68,7 +69,7 @@ def overwrites_initrds(host: Host) -> bool:
     dracut.sh does, because it ends with cp(1) onto the old file. update-initramfs does not: it
     renames a new file.
     """
-    return any(host.exists(path) for path in _DRACUT)
+    return has_dracut(host)
 
 
 def link_or_copy_tree(host: Host, source: Path, target: Path, cache: Cache) -> None:

@@ -30,6 +30,8 @@ class KeptBootSet:
     module_files: str = ""
     """The `tree_identity` of the kept modules, if it differs from the boot set's: older versions
     kept links, and their modules were added since."""
+    hmac: str = ""
+    """SHA-256 of the kernel's HMAC file, which is kept in FIPS mode."""
 
 
 def read(folder: Path) -> KeptBootSet:
@@ -50,6 +52,7 @@ def read(folder: Path) -> KeptBootSet:
             firmware=bool(values.get("firmware", second)),
             modules=values.get("modules", ""),
             module_files=values.get("module_files", ""),
+            hmac=values.get("hmac", ""),
         )
     except (KeyError, TypeError) as error:
         raise ValueError(f"it is incomplete: {error}") from error
@@ -69,6 +72,7 @@ def write(folder: Path, manifest: KeptBootSet, kept_at: datetime) -> None:
         "firmware": manifest.firmware,
         "modules": manifest.modules,
         "module_files": manifest.module_files,
+        "hmac": manifest.hmac,
         "kept_at": kept_at.isoformat(timespec="seconds"),
     }
     text = json.dumps(values, indent=2, sort_keys=True) + "\n"

@@ -17,6 +17,7 @@ from trialboot.loaders.menu_files import KEPT_FIRMWARE, boot_sets
 from trialboot.writers.vault import manifest
 from trialboot.writers.vault.layout import (
     DEVICETREE,
+    HMAC,
     KERNEL,
     firmware_of,
     initrd_names,
@@ -113,4 +114,5 @@ def _files(kept: KeptBootSet) -> list[tuple[str, str]]:
     initrds = zip(initrd_names(len(kept.initrds)), kept.initrds, strict=True)
     second = [(SECOND, kept.second)] if kept.second else []
     devicetree = [(DEVICETREE, kept.boot_set.devicetree)] if kept.boot_set.devicetree else []
-    return [(KERNEL, kept.boot_set.kernel), *initrds, *devicetree, *second]
+    hmac = [(HMAC, kept.hmac)] if kept.hmac else []
+    return [(KERNEL, kept.boot_set.kernel), *initrds, *devicetree, *second, *hmac]

@@ -1,0 +1,145 @@
+"""In FIPS mode the known-good passes the check of dracut's initrd, or is not made the default."""
+
+import hashlib
+import hmac
+import json
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from tests.fakes.folder import write
+from tests.unit.boot_hosts import FEDORA_OLD
+from tests.unit.loaders.machines import Machine, fedora, systemd_boot
+from trialboot.core.errors import LoaderError, VaultError
+from trialboot.core.filetree import tree_identity
+from trialboot.core.trial.actions import Repair
+from trialboot.host.hashes import MODULE_ENDINGS, read_tree
+from trialboot.workers import pin
+from trialboot.writers.vault import bootsets, parts
+
+BESIDE = f"/boot/.vmlinuz-{FEDORA_OLD}.hmac"
+MODULES = f"/lib/modules/{FEDORA_OLD}"
+IN_TREE = f"{MODULES}/.vmlinuz.hmac"
+
+
+def digest(file: Path) -> str:
+    return hmac.new(b"the distribution's key", file.read_bytes(), hashlib.sha512).hexdigest()
+
+
+def with_fips(machine: Machine, *files: str, word: str = "fips=1") -> Machine:
+    """Add an argument to the boot set, and HMAC files as the kernel's package has them."""
+    host = machine.host
+    kernel = host.path(machine.sources.kernel)
+    for file in files:
+        write(host.root, file, f"{digest(kernel)}  /boot/{kernel.name}\n")
+    return replace(machine, boot_set=replace(machine.boot_set, command_line=f"ro {word}"))
+
+
+@pytest.fixture
+def machine(tmp_path: Path) -> Machine:
+    made = fedora(tmp_path)
+    write(tmp_path, f"{MODULES}/modules.dep", "")
+    modules = tree_identity(read_tree(made.host.path(MODULES), endings=MODULE_ENDINGS))
+    return replace(
+        made,
+        boot_set=replace(made.boot_set, modules=modules),
+        sources=replace(made.sources, modules=MODULES),
+    )
+
+
+def kept_hmac(machine: Machine) -> Path:
+    return machine.host.path(machine.files.kernel).with_name(".vmlinuz.hmac")
+
+
+def initrd_accepts(machine: Machine) -> bool:
+    """Check the default's kernel as dracut's module `fips` does."""
+    kernel = machine.host.path(f"/boot{machine.boots().kernel}")
+    file = kernel.with_name(f".{kernel.name}.hmac")
+    if not file.exists():
+        return False
+    stated, name = file.read_text().split()
+    return kernel.parent / name == kernel and stated == digest(kernel)
+
+
+def repair(machine: Machine) -> None:
+    pin.perform(machine.host, machine.loader, Repair(machine.boot_set), {})
+
+
+@pytest.mark.parametrize("file", [BESIDE, IN_TREE])
+def test_known_good_passes_the_check(machine: Machine, file: str) -> None:
+    machine = with_fips(machine, file)
+    machine.pin()
+    assert initrd_accepts(machine)
+
+
+@pytest.mark.parametrize(("word", "files"), [("fips=0", [BESIDE]), ("fips=1", [])])
+def test_no_hmac_is_kept_where_none_is_checked(
+    machine: Machine, word: str, files: list[str]
+) -> None:
+    machine = with_fips(machine, *files, word=word)
+    machine.pin()
+    bootsets.verify(machine.host, machine.boot_set.fingerprint)
+    assert not kept_hmac(machine).exists()
+
+
+def test_digest_without_a_name_stays_so(machine: Machine) -> None:
+    write(machine.host.root, BESIDE, f"{'a' * 64}\n")
+    machine = with_fips(machine)
+    machine.pin()
+    assert kept_hmac(machine).read_text() == f"{'a' * 64}\n"
+
+
+@pytest.mark.parametrize("text", ["", "é"])
+def test_boot_set_with_a_broken_hmac_is_not_kept(machine: Machine, text: str) -> None:
+    write(machine.host.root, BESIDE, text)
+    with pytest.raises(VaultError, match="would halt in FIPS mode"):
+        with_fips(machine).pin()
+    assert bootsets.kept(machine.host) == ()
+
+
+def test_changed_hmac_is_damage_and_is_repaired_without_the_package(machine: Machine) -> None:
+    machine = with_fips(machine, BESIDE, IN_TREE)
+    machine.pin()
+    kept_hmac(machine).write_text(f"{'0' * 128}  vmlinuz\n")
+    for path in (BESIDE, IN_TREE, machine.sources.kernel):
+        machine.host.path(path).unlink()
+    with pytest.raises(VaultError, match=r"\.vmlinuz\.hmac"):
+        bootsets.verify(machine.host, machine.boot_set.fingerprint)
+    repair(machine)
+    assert initrd_accepts(machine)
+
+
+def test_hmac_that_is_lost_everywhere_stays_damage(machine: Machine) -> None:
+    machine = with_fips(machine, BESIDE)
+    machine.pin()
+    kept_hmac(machine).unlink()
+    machine.host.path(BESIDE).unlink()
+    with pytest.raises(VaultError, match="would halt in FIPS mode"):
+        repair(machine)
+
+
+def test_known_good_of_an_earlier_release_gets_its_hmac(machine: Machine) -> None:
+    machine = with_fips(machine, BESIDE)
+    machine.pin()
+    kept_hmac(machine).unlink()
+    manifest = parts.boot_folder(machine.host, machine.boot_set.fingerprint) / "manifest.json"
+    values = json.loads(manifest.read_text())
+    del values["hmac"]
+    manifest.write_text(json.dumps(values))
+    with pytest.raises(VaultError, match="would halt in FIPS mode"):
+        bootsets.verify(machine.host, machine.boot_set.fingerprint)
+    repair(machine)
+    assert initrd_accepts(machine)
+
+
+def test_systemd_boot_with_dracut_is_refused(tmp_path: Path) -> None:
+    machine = with_fips(systemd_boot(tmp_path))
+    write(tmp_path, "/proc/cmdline", "ro fips=1\n")
+    loader = machine.loader
+    assert "FIPS" not in " ".join(loader.protection(loader.state()).reasons)
+    write(tmp_path, "/usr/bin/dracut", "")
+    assert "FIPS" in " ".join(loader.protection(loader.state()).reasons)
+    with pytest.raises(LoaderError, match="FIPS"):
+        machine.pin()
+    assert not machine.entry.exists()
