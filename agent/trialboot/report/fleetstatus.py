@@ -226,7 +226,7 @@ def _node_blocks(found: Sequence[Standing], now: Timestamp, *, all_nodes: bool) 
             rows.append(_node_row(each, now))
     hidden = (f"{seen[s] - MAX_OF_A_STAGE} {s}" for s in Stage if seen[s] > MAX_OF_A_STAGE)
     more = f"  … and {', '.join(hidden)}; --all lists them" if len(rows) < len(found) else ""
-    return [Table(rows, ("NODE", "STATE", "RUNNING", "CHANGE", "DETAIL"), most=3), more]
+    return [Table(rows, ("NODE", "STATE", "KNOWN-GOOD", "CHANGE", "DETAIL"), most=3), more]
 
 
 def _node_row(standing: Standing, now: Timestamp) -> tuple[Cell, ...]:
@@ -235,7 +235,8 @@ def _node_row(standing: Standing, now: Timestamp) -> tuple[Cell, ...]:
     change = _short_change(standing.parts) or "-"
     if stage in {Stage.WAITING, Stage.BLOCKED}:  # the cause has a row of its own
         standing = replace(standing, why=standing.why.partition(": ")[0])
-    return node.name, state, node.kernel or "-", change, detail_of(standing, now)
+    good = node.summary.known_good if node.summary else node.kernel and f"(runs {node.kernel})"
+    return node.name, state, good or "-", change, detail_of(standing, now)
 
 
 def _is_older(standing: Standing) -> bool:
