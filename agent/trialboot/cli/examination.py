@@ -160,6 +160,7 @@ def _kept(trial: Trial, outlook: Outlook | Unknown) -> Kept | None:
         release=good.release,
         pinned=trial.pinned,
         damage=outlook if isinstance(outlook, Unknown) else outlook.damage,
+        entry_has_booted=isinstance(outlook, Unknown) or bool(outlook.kept_boots),
     )
 
 

@@ -73,6 +73,7 @@ def test_the_known_good_is_hashed_where_it_lies(tmp_path: Path) -> None:
     kept = look(host).kept
     assert isinstance(kept, Kept)
     assert (kept.release, kept.pinned, kept.damage) == (OLD, False, ())
+    assert not kept.entry_has_booted
     keep_what_runs(host, pinned=True)
     kept = look(host).kept
     assert isinstance(kept, Kept)

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 import pytest
 
-from tests.unit.core.doctor.hosts import BARE, DOGS, LOOPBACK, SAFETY_FACTS, WELL, kernels
+from tests.unit.core.doctor.hosts import BARE, DOGS, GOOD, LOOPBACK, SAFETY_FACTS, WELL, kernels
 from tests.unit.recorded import compare
 from trialboot.cli.doctorreport import doctor_screen
 from trialboot.core.doctor.diagnosis import diagnose
@@ -71,6 +71,7 @@ HOSTS: Final = {
         kernels=None,
     ),
     "armed": ARMED,
+    "armed_today": replace(ARMED, kept=replace(GOOD, entry_has_booted=False), drill=None),
     "armed_with_mistakes": host(
         ARMED,
         kernels=kernels(DEBIAN, DEBIAN),

@@ -200,12 +200,14 @@ def _entry(host: Examined, menu: Menu) -> DoctorRow:
     if menu.known_good != kept.fingerprint or not menu.entries:
         text = "the menu has no entry for the known-good"
         return lowers(text, "systemctl restart trialbootd: it installs the entry again")
-    if menu.loader == GRUB_BLS:
-        return fine("in the menu")  # the machine id decides the order, as the loader's notes say
     first = min(menu.entries, key=lambda entry: entry.place)
-    if menu.default_spec == SAVED and first.id != KNOWN_GOOD:
+    # With boot entries the machine id decides the order, as the loader's notes say.
+    if menu.loader != GRUB_BLS and menu.default_spec == SAVED and first.id != KNOWN_GOOD:
         return lowers(f"«{first.title}» comes before it", "update-grub")
-    return fine("in the menu, before all others")
+    if not kept.entry_has_booted:
+        text = "never booted on this host, so it is not known to boot"
+        return note(text, "trialboot drill panic, at a time of your choice", is_prominent=True)
+    return fine("in the menu")
 
 
 def default(host: Examined) -> DoctorRow | None:

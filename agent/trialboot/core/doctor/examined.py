@@ -61,6 +61,8 @@ class Kept:
     pinned: bool
     damage: tuple[str, ...] | Unknown = ()
     """What has changed since it was kept, by hash."""
+    entry_has_booted: bool = True
+    """This host has booted from our entry, with this or an earlier known-good; True if unknown."""
 
 
 class Instead(NamedTuple):
