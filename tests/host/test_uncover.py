@@ -56,7 +56,7 @@ class Node:
         modinfo = module_files.program("modinfo")
         write_program(root / "bin/modinfo", f'exec {modinfo} -b {root} "$@"')
         write_program(root / "bin/udevadm", "")
-        write_program(root / "bin/package-hook", f'echo "$1" >{root}/{TREE}/hook')
+        write_program(root / "bin/package-hook", f'echo "$*" >{root}/{TREE}/hook')
         self.install("lib/firmware/other.bin", b"good")
 
     def install(self, name: str, content: bytes) -> None:
@@ -255,7 +255,7 @@ def test_kernel_gets_kept_modules_and_the_packages_only_where_none_is_kept(
         f"{node.root}/{KEPT}/modules/{RELEASE}/kernel/vxlan.ko",
         f"{node.root}/{TREE}/kernel/added.ko",
     ]
-    assert (node.root / TREE / "hook").read_text() == "restore\n"
+    assert (node.root / TREE / "hook").read_text() == f"restore ab {RELEASE}\n"
 
 
 @pytest.mark.parametrize(

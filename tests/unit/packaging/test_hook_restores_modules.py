@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.packaging.scripts import Hook, write_program
+from tests.unit.packaging.scripts import DASH, SILENT, Hook, run, write_program
 
 RELEASE = "6.12.117+deb12-cloud-amd64"
 FINGERPRINT = "ab" * 32
@@ -179,8 +179,9 @@ def test_the_folder_that_kept_firmware_is_bound_on_comes_back(place: Place, even
     assert place.firmware.stat().st_mode & 0o777 == 0o755
 
 
-def test_modules_are_restored_at_boot_without_a_note(purged: Place) -> None:
-    purged.run("restore")
+def test_modules_are_restored_at_boot_before_boot_is_mounted(purged: Place) -> None:
+    purged.known_good.unlink()
+    assert run(DASH, purged.script, "restore", FINGERPRINT, RELEASE) == SILENT
     assert purged.has() == FILES
     assert list(purged.spool.iterdir()) == []
 
