@@ -50,11 +50,9 @@ class Disk:
                 mount -o loop {image} {boot}
                 """
             )
-            device = f"{os.major(boot.stat().st_dev)}:{os.minor(boot.stat().st_dev)}"
             mounts = self.made.root / "proc/self/mountinfo"
-            ours = f"{device} {root} /boot rw - xfs"
-            mounts.write_text(mounts.read_text().replace("8:2 / /boot rw - ext4", ours))
-            (self.made.root / "sys/dev/block" / device).symlink_to("8:2")
+            ours = f"{root} /boot rw - xfs"
+            mounts.write_text(mounts.read_text().replace("/ /boot rw - ext4", ours))
             try:
                 return then(of_fedora(self.made))
             finally:

@@ -34,10 +34,10 @@ def checkpoint_journal(host: Host, folder: Path) -> str:
     """
     try:
         with opened(folder, os.O_DIRECTORY) as descriptor:
-            xfs = _xfs_mounts(host, os.fstat(descriptor))
-            if not xfs:
+            xfs = _xfs_of(host, folder)
+            if xfs is None:
                 fcntl.ioctl(descriptor, _CHECKPOINT, struct.pack("I", 0))
-            elif any(map(_is_only_for_boot, xfs)):
+            elif _is_mounted_at(host, _own_mount_point(host, xfs), descriptor):
                 _freeze_and_thaw(descriptor)
             else:
                 return _SHARED_XFS
@@ -52,8 +52,7 @@ def why_delayed(host: Host, folder: str) -> str:
     if isinstance(where, Unknown) or where.file_system not in {"ext3", "ext4", "xfs"}:
         return ""
     if where.file_system == "xfs":
-        mounts = _mounts(host, where.device)
-        return "" if any(map(_is_only_for_boot, mounts)) else _SHARED_XFS
+        return "" if _own_mount_point(host, where) else _SHARED_XFS
     try:
         with opened(host.path(folder), os.O_DIRECTORY) as descriptor:
             fcntl.ioctl(descriptor, _CHECKPOINT, struct.pack("I", _DRY_RUN))
@@ -69,8 +68,7 @@ def write_block_file(host: Host, path: Path, content: bytes, mode: int) -> None:
     On XFS it is overwritten in place, as GRUB itself does. That needs no log, while after a rename
     GRUB may find neither the old file nor the new one.
     """
-    status = path.stat() if path.exists() else None
-    if status is None or status.st_size != len(content) or not _xfs_mounts(host, status):
+    if not (path.exists() and path.stat().st_size == len(content) and _xfs_of(host, path)):
         write_durably(path, content, mode=mode)
         return
     with named(path), path.open("r+b") as file:
@@ -85,20 +83,27 @@ def _failure(folder: Path, error: OSError) -> str:
     return f"the journal below {folder} could not be checkpointed: {error.strerror}"
 
 
-def _mounts(host: Host, device: str) -> list[Mount]:
+def _xfs_of(host: Host, path: Path) -> Mount | None:
+    """Return the mount that holds a path, if it is XFS."""
+    where = mount_of(host, f"/{path.relative_to(host.root)}")
+    return where if isinstance(where, Mount) and where.file_system == "xfs" else None
+
+
+def _own_mount_point(host: Host, mount: Mount) -> str:
+    """Return where at or below /boot all of a file system is mounted; empty if it holds more.
+
+    `mount` itself may be a part of it: a unit's sandbox mounts each writable folder again.
+    """
     mounts = mounts_of(host)
-    return [] if isinstance(mounts, Unknown) else [m for m in mounts if m.device == device]
+    same = () if isinstance(mounts, Unknown) else (m for m in mounts if m.device == mount.device)
+    whole = (m.place for m in same if m.root == "/")
+    return next((place for place in whole if f"{place}/".startswith("/boot/")), "")
 
 
-def _xfs_mounts(host: Host, status: os.stat_result) -> list[Mount]:
-    """Return all mounts of a file's file system, if that is XFS."""
-    device = f"{os.major(status.st_dev)}:{os.minor(status.st_dev)}"
-    return [mount for mount in _mounts(host, device) if mount.file_system == "xfs"]
-
-
-def _is_only_for_boot(mount: Mount) -> bool:
-    """Return whether a whole file system is mounted at or below /boot. No other one is frozen."""
-    return mount.root == "/" and f"{mount.place}/".startswith("/boot/")
+def _is_mounted_at(host: Host, place: str, descriptor: int) -> bool:
+    """Return whether an open folder really is on the file system that is mounted at a place."""
+    top = host.path(place) if place else None
+    return top is not None and top.is_mount() and top.stat().st_dev == os.fstat(descriptor).st_dev
 
 
 def _freeze_and_thaw(descriptor: int) -> None:

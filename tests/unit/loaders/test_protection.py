@@ -14,6 +14,7 @@ from tests.unit.loaders.asked import protection_of
 from tests.unit.loaders.host_folder import make_node
 from trialboot.core.errors import HostError
 from trialboot.core.words import Level
+from trialboot.host.door import Host
 from trialboot.host.journals import checkpoint_journal
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.safety_facts import WATCHDOG_IN_INITRD, watchdog_seconds
@@ -120,8 +121,16 @@ def test_the_log_of_xfs_is_a_note(tmp_path):
     assert protection_of(Grub(node_host(tmp_path / "b", file_system="vfat"))).notes == ()
 
 
-def test_a_journal_that_cannot_be_written_through_is_a_note(tmp_path):
-    assert "could not be checkpointed" in checkpoint_journal(folder_host(tmp_path), Path("/proc"))
+def test_a_journal_that_cannot_be_written_through_is_a_note():
+    assert "could not be checkpointed" in checkpoint_journal(Host(), Path("/proc"))
+
+
+def test_a_boot_that_is_no_mount_point_is_never_frozen(tmp_path):
+    host = folder_host(tmp_path)
+    host.path("/boot").mkdir()
+    host.path("/proc/self").mkdir(parents=True)
+    host.path("/proc/self/mountinfo").write_text("23 22 8:2 / /boot rw - xfs /dev/sda2 rw\n")
+    assert "no file system of its own" in checkpoint_journal(host, host.path("/boot"))
 
 
 @pytest.mark.parametrize(
