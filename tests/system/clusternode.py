@@ -238,7 +238,7 @@ def proven(joining: Path, folder: Path) -> Iterator[Path]:
         Installed(place).hasten("contract", 5.0)
         write(place, "etc/trialboot/trialboot.d/alone.toml", "node.enabled = false\n")
         with running(place, folder, "proven", switch, 9) as node:
-            node.machine.wait_for(("trialboot", "status"), "known-good: 6", timeout=120)
+            node.machine.wait_for(("trialboot", "status"), "known-good  6", timeout=120)
             node.machine.wait_for(("trialboot", "contract"), "agent: cilium-agent")
             node.shut_down()
         yield place

@@ -17,7 +17,7 @@ def test_new_node_tries_nothing_before_it_has_a_contract(installed: Lend, tmp_pa
     with furnished(installed("bookworm"), tmp_path) as place, Switch() as switch:
         write(place, "etc/trialboot/trialboot.toml", f"{CONFIGURATION}[node]\nenabled = false\n")
         with running(place, tmp_path, "n1", switch, 11) as node:
-            node.machine.wait_for(("trialboot", "status"), f"known-good: {OLD}", timeout=120)
+            node.machine.wait_for(("trialboot", "status"), f"known-good  {OLD}", timeout=120)
             node.install(f"linux-image-{NEW}")
             assert "contract" in node.machine.wait_for(MAY_REBOOT, "code=3", timeout=120)
             node.shut_down()
@@ -28,4 +28,4 @@ def test_new_node_tries_nothing_before_it_has_a_contract(installed: Lend, tmp_pa
             node.shut_down()
             node.boot()
             assert node.booted.release == NEW
-            node.machine.wait_for(("trialboot", "status"), f"known-good: {NEW}", timeout=120)
+            node.machine.wait_for(("trialboot", "status"), f"known-good  {NEW}", timeout=120)

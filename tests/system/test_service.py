@@ -108,7 +108,7 @@ def test_doctor_looks_by_itself_and_a_host_without_a_boot_loader_is_not_armed(
     machine.wait_for(page, "\ntrialboot_may_reboot ")
     machine.run(("systemctl", "stop", "trialbootd.service"))
     assert rows(machine)["daemon"] == "lowers the protection"
-    assert machine.run(("trialboot", "status")).startswith("trialbootd does not run: this is ")
+    assert machine.run(("trialboot", "status")).startswith("NEEDS YOU: trialbootd does not run")
     assert "\ntrialboot_may_reboot " not in machine.run(page)
     assert "\ntrialboot_phase" in machine.run(page)
 

@@ -166,7 +166,7 @@ def test_a_sound_node_is_learned_with_all_that_its_sandbox_may_see(
     assert set(lines) >= LEARNED
     told = node.run(("trialboot", "contract")).splitlines()
     assert set(lines) | {f"image: cilium-agent {IMAGE}"} <= set(told)
-    assert "sound\n" in node.run(("trialboot", "verify"))
+    assert "SOUND: " in node.run(("trialboot", "verify"))
     node.wait_for(("ls", "/var/lib/trialboot"), "objects.json")  # what follows a sound verdict
     node.run(("trialboot", "contract", "--forget"))
     assert node.run(("trialboot", "contract")).startswith("Nothing was learned yet")
@@ -182,7 +182,7 @@ def test_what_a_node_lost_is_told_at_the_deadline(node: Machine) -> None:
     assert verdict.outcome is Outcome.WORSE
     assert set(LOST) <= set(verdict.reasons)
     assert node.run(JOURNAL).count("waiting for ") > 1
-    code, said = node.try_run(("trialboot", "verify"))
+    code, said = node.try_run(("trialboot", "verify", "--verbose"))
     assert code == 1
     assert all(reason in said for reason in LOST)
 

@@ -77,7 +77,7 @@ def test_a_wheel_brings_the_daemon_and_takes_it_away(host: Installed, tmp_path: 
         machine.run(apt("install", "toy-a"))
         journal = ("journalctl", "--identifier=trialboot", "--output=cat", "--no-pager")
         machine.wait_for(journal, "install toy-a")
-        assert "nothing" in machine.run((SHORT, "next"))
+        assert "the next boot is " in machine.run((SHORT, "next"))
         assert units(host)["enabled"] == STARTED_BY_BOOT
         machine.reboot()
         runs(machine, SHORT)

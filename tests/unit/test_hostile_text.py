@@ -23,8 +23,8 @@ from hypothesis import strategies as st
 from tests.fakes.folder import folder_host
 from tests.unit.released import samples
 from tests.unit.report.test_state import WISH, trial
-from trialboot.cli.doctorreport import doctor_lines
-from trialboot.cli.terminal import log, print_json, print_lines
+from trialboot.cli.doctorreport import doctor_screen
+from trialboot.cli.terminal import log, print_json, print_lines, print_screen
 from trialboot.cluster.node import decide_condition, event_body
 from trialboot.core.language import Word
 from trialboot.core.packages.transaction import Transaction
@@ -36,12 +36,14 @@ from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.daemon import journal
 from trialboot.report import statefile
-from trialboot.report.fleetscreen import fleet_lines
+from trialboot.report.fleetscreen import fleet_screen
 from trialboot.report.metrics import render
+from trialboot.report.nextscreen import next_screen
 from trialboot.report.page import trial_page
-from trialboot.report.screens import next_lines, reboot_lines, status_lines
+from trialboot.report.screens import reboot_lines
 from trialboot.report.statefile import FORMAT
-from trialboot.report.story import why_lines
+from trialboot.report.statusscreen import status_screen
+from trialboot.report.whyscreen import why_screen
 
 AGENT: Final = Path(__file__).parents[2] / "agent/trialboot"
 OUR_WORDS: Final = frozenset(str(word) for kind in Word.__subclasses__() for word in kind)
@@ -109,20 +111,28 @@ def printed(show: Callable[[], None]) -> str:
 
 @leaving
 def screens(text: str) -> str:
-    lines = [
-        line
+    lines = [line for state in states(text) for line in reboot_lines(state)]
+    return printed(lambda: print_lines(lines))
+
+
+@leaving
+def laid_out_screens(text: str) -> str:
+    blocks = [
+        block
         for state in states(text)
-        for screen in (status_lines, next_lines, why_lines, reboot_lines)
-        for line in screen(state)
+        for screen in (status_screen, next_screen, why_screen)
+        for block in screen(state, verbose=True).blocks()
     ]
-    busy = spoiled(samples.busy(), text)
-    return printed(lambda: print_lines([*lines, *fleet_lines(busy, "a minute")]))
+    blocks += fleet_screen(spoiled(samples.busy(), text), "a minute")
+    return printed(lambda: print_screen(blocks))
 
 
 @leaving
 def doctor(text: str) -> str:
     found = spoiled(samples.DIAGNOSIS, text)
-    return printed(lambda: print_lines(doctor_lines(found)))
+    return printed(
+        lambda: print_screen([*doctor_screen(found), *doctor_screen(found, verbose=True)])
+    )
 
 
 @leaving

@@ -147,10 +147,10 @@ def _assert_whole(node: Node, release: str) -> None:
     state = node.wait_phase("recovered")
     assert state["known_good"]["release"] == release
     loaderfiles.assert_default_is_whole(node, release)
-    status = node.show("status")
+    status = node.show("status --verbose")
     for told in (
-        rf"running: {re.escape(release)} ",
-        rf"known-good: {re.escape(release)} \([0-9a-f]+\), kept, and the loader's default",
+        rf"running +{re.escape(release)} ",
+        rf"known-good +{re.escape(release)} \([0-9a-f]+\), kept, and the loader's default",
     ):
         assert re.search(told, status), status
 

@@ -28,7 +28,8 @@ def test_a_good_upgrade_is_blessed(node: Node) -> None:
 
     stories.upgrade(node)
     words = node.trialboot("next")
-    assert words.startswith(f"The next boot switches the kernel {old} → {new}"), words
+    assert words.startswith(f"TRIAL: the next boot is {new}"), words
+    assert f"{old} → {new}" in words
     assert "missing" not in words, "modules that are built in now, or part of others, are there"
     assert node.default_release() == old
     assert node.once_kernel() == f"/boot/vmlinuz-{new}"
@@ -60,8 +61,10 @@ def test_the_incident_goes_back_by_itself(node: Node) -> None:
     statuses = [r for r in node.writes() if "/status" in r.path]
     assert all(r.content_type == "application/strategic-merge-patch+json" for r in statuses)
     why = node.trialboot("why").splitlines()
-    assert len(why) <= 10
-    assert any("failed" in line and "worse" in line for line in why), why
+    assert len(why) < 24
+    assert why[0].startswith(f"RECOVERED: {node.newer} failed at "), why
+    assert why[2].split()[0] == "cause", why
+    assert "refuse" in why[2], why
     loaderfiles.assert_default_is_whole(node, node.good)
 
     node.reboot_into(node.good)

@@ -94,7 +94,7 @@ def _announce(host: Host, failure: Failure, state: Mapping[str, Any]) -> None:
     )
     log(
         f"The node is away for two starts, about {max(2, round(seconds / 60))} minutes, and "
-        "cordoned until its network has proven itself. If it does not come back, switch it off "
+        "cordoned until it has passed its checks. If it does not come back, switch it off "
         "and on."
     )
 

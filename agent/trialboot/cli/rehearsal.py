@@ -5,7 +5,7 @@ from typing import Final
 
 from trialboot.cli.daemon import call_daemon
 from trialboot.cli.looking import read_latest_state
-from trialboot.cli.terminal import log, print_answer
+from trialboot.cli.terminal import print_json, print_screen, progress_line
 from trialboot.core.errors import HostError
 from trialboot.core.nextboot.objection import objection_of
 from trialboot.core.nextboot.rehearsal import Rehearsal, rows_of, sentence_of
@@ -13,12 +13,19 @@ from trialboot.core.record import plain
 from trialboot.host import systemd
 from trialboot.host.door import Host
 from trialboot.nextboot.rehearsed import RECORD, has_qemu
+from trialboot.report.layout import Block, Headline, Table, Tone
+from trialboot.report.rows import labeled, minutes
 from trialboot.writers import store
 
 _UNIT: Final = "trialboot-rehearse.service"
 _LIMIT: Final = 2760.0
 """Seconds: a little more than the unit's time limit."""
 _ACCEPTED, _REFUSED, _UNKNOWN = 0, 1, 2
+_RESULTS: Final = {
+    _ACCEPTED: (Tone.GOOD, "ACCEPTED"),
+    _REFUSED: (Tone.BAD, "REFUSED"),
+    _UNKNOWN: (Tone.WARNING, "UNKNOWN"),
+}
 
 
 def rehearse(host: Host, *, as_json: bool) -> int:
@@ -31,8 +38,11 @@ def rehearse(host: Host, *, as_json: bool) -> int:
     if why := _why_too_early(host):
         raise HostError(f"nothing was rehearsed: {why}")
     before = store.load(host, RECORD, Rehearsal)
-    log("the next kernel is tested in a small virtual machine; without KVM this takes minutes")
-    result = systemd.run_unit(host, _UNIT, _LIMIT)
+    took = before.seconds if isinstance(before, Rehearsal) else 0
+    usual = f"the last one took {minutes(took)}" if took else "without KVM it takes minutes"
+    with progress_line() as show:
+        text = f"rehearsing in a small virtual machine; {usual}"
+        result = systemd.run_unit(host, _UNIT, _LIMIT, lambda at: show(minutes(at), text))
     trouble = store.load(host, store.trouble_of("rehearse"), store.Trouble)
     if result != "success":
         why = trouble.why if isinstance(trouble, store.Trouble) else result
@@ -41,12 +51,13 @@ def rehearse(host: Host, *, as_json: bool) -> int:
         call_daemon(host, "Look")
     found = store.load(host, RECORD, Rehearsal)
     if not isinstance(found, Rehearsal) or found == before:
-        nothing = "The next boot starts the kernel that runs: there is nothing to rehearse."
-        print_answer([nothing], {"release": None}, for_tools=as_json)
+        nothing = "the next boot starts the kernel that runs; there is nothing to rehearse"
+        screen = [Headline(Tone.GOOD, "NO CHANGE", nothing)]
+        print_json({"release": None}) if as_json else print_screen(screen)
         return _ACCEPTED
     answer = plain(found)
     del answer["is"]  # only here: the class names in its rows are a released interface
-    print_answer(lines_of(found), answer, for_tools=as_json)
+    print_json(answer) if as_json else print_screen(rehearsal_screen(found))
     return code_of(found)
 
 
@@ -66,11 +77,13 @@ def code_of(found: Rehearsal) -> int:
     return _UNKNOWN if found.unknown else _ACCEPTED
 
 
-def lines_of(found: Rehearsal) -> list[str]:
-    """Return what a rehearsal has shown, in lines for people.
+def rehearsal_screen(found: Rehearsal) -> list[Block]:
+    """Return what a rehearsal has shown.
 
     Without an answer from the guest, refusals of the initrd or from an earlier run still count.
     """
     rows = rows_of(found)
     reasons = [objection_of(row) or f"{row.subject}: {row.why}" for row in rows]
-    return [sentence_of(found), *(f"  - {reason}" for reason in reasons)]
+    result = ("result", sentence_of(found).removeprefix("Rehearsed: "))
+    headline = Headline(*_RESULTS[code_of(found)], found.release)
+    return [headline, "", Table([result, *labeled("refused", reasons)])]

@@ -1,24 +1,39 @@
 """Implements status, next and why, which show what the daemon has written into the state file."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any, Final
 
 from trialboot.cli import looking
-from trialboot.cli.terminal import log, print_answer, print_json, print_lines
+from trialboot.cli.terminal import Display, log, print_json, print_lines, print_screen
 from trialboot.core.errors import HostError
+from trialboot.core.places import STATE_FILE
 from trialboot.host.door import Host
-from trialboot.report import screens, statefile
-from trialboot.report.advice import NOT_KNOWN, level_of, short_line
-from trialboot.report.story import why_lines
+from trialboot.report import absence, statefile
+from trialboot.report.layout import Block, Command, Headline, Tone
+from trialboot.report.nextscreen import next_screen
+from trialboot.report.progress import read_progress
+from trialboot.report.rows import last_failure
+from trialboot.report.situation import NEEDS_YOU, WAITING, WATCH, Situation
+from trialboot.report.statusscreen import status_screen
+from trialboot.report.summary import NOT_KNOWN, level_of, short_line
 
 _UNKNOWN_CHANGE: Final = 2
+_HINT: Final = Command(WATCH, "More:")
+_PAUSE: Final = 1.0
+"""Seconds between two screens of --watch."""
 
 
-def status(host: Host, *, as_json: bool, short: bool, exit_code: bool) -> int:
-    """Print the status of this host."""
-    is_for_people = not (as_json or short or exit_code)
+def status(
+    host: Host, *, as_json: bool, short: bool, exit_code: bool, watch: bool, verbose: bool = False
+) -> int:
+    """Print the status of this host; with `watch`, until this boot has a verdict."""
+    is_for_people = not (as_json or short)
+    display = Display()
     try:
-        state = looking.read_seen_state(host) if is_for_people else statefile.read_state(host)
+        if watch:
+            _wait_for_verdict(host, display if is_for_people else None, verbose=verbose)
+        polls = is_for_people and not exit_code
+        state = looking.read_seen_state(host) if polls else statefile.read_state(host)
     except HostError as error:
         if exit_code:
             return _not_known(error, NOT_KNOWN, as_json=as_json)
@@ -29,20 +44,40 @@ def status(host: Host, *, as_json: bool, short: bool, exit_code: bool) -> int:
     elif short:
         print_lines([f"{age[0].rstrip('.')}; {short_line(state)}" if age else short_line(state)])
     else:
-        # A dead daemon finds no verdict.
-        more = {"verifying": False} if age else {"progress": statefile.read_progress(host, state)}
-        print_lines(_with_age(age, screens.status_lines({**state, **more})))
+        display.show(_status_blocks(host, state, verbose=verbose), is_last=True)
     if not exit_code:
         return 0
     return NOT_KNOWN if age else level_of(state)
 
 
-def following(host: Host, *, as_json: bool, now: bool, exit_code: bool) -> int:
+def _status_blocks(host: Host, state: Mapping[str, Any], *, verbose: bool) -> list[Block]:
+    stale = _why_stale(host, state)
+    state = {**state, "verifying": False} if stale else state  # a dead daemon finds no verdict
+    return status_screen(state, read_progress(host, state), verbose=verbose).blocks(stale)
+
+
+def _wait_for_verdict(host: Host, display: Display | None, *, verbose: bool) -> None:
+    """Show the status until this boot has a verdict, or the daemon will not give one."""
+    while not absence.is_daemon_away(host) or absence.is_starting(host):
+        blocks: list[Block] = [Headline(Tone.WARNING, WAITING, "trialbootd is starting")]
+        if host.exists(STATE_FILE):
+            state = statefile.read_state(host)
+            if state["verdict"] and not statefile.age_lines(host, state):
+                return
+            blocks = _status_blocks(host, state, verbose=verbose)
+        if display:
+            display.show([block for block in blocks if block != _HINT])
+        host.sleep(_PAUSE)
+
+
+def following(
+    host: Host, *, as_json: bool, now: bool, exit_code: bool, verbose: bool = False
+) -> int:
     """Print what the next boot changes."""
     if now:
         from trialboot.cli import statenow  # noqa: PLC0415  it loads all readers
 
-        state, age = statenow.read_state_now(host), []
+        state = statenow.read_state_now(host)
     else:
         try:
             state = looking.read_latest_state(host)
@@ -50,19 +85,28 @@ def following(host: Host, *, as_json: bool, now: bool, exit_code: bool) -> int:
             if exit_code:
                 return _not_known(error, _UNKNOWN_CHANGE, as_json=as_json)
             raise
-        age = statefile.age_lines(host, state)
-    answer = {key: state[key] for key in ("phase", "refused", "next")}
-    print_answer(_with_age(age, screens.next_lines(state)), answer, for_tools=as_json)
+    if as_json:
+        print_json({key: state[key] for key in ("phase", "refused", "next")})
+    else:
+        stale = None if now else _why_stale(host, state)
+        print_screen(next_screen(state, verbose=verbose).blocks(stale))
     return _change_code(state["next"]) if exit_code else 0
 
 
-def why(host: Host, *, as_json: bool) -> int:
-    """Print the last trial in ten lines."""
+def why(host: Host, *, as_json: bool, verbose: bool = False) -> int:
+    """Print the last trial: its cause, its result and its timeline."""
+    from trialboot.report.whyscreen import why_screen  # noqa: PLC0415  `status` has to be fast
+
     state = statefile.read_state(host)
-    answer = {key: state[key] for key in ("phase", "story", "condemned", "verdict")}
-    answer["other_packages"] = state.get("other_packages")  # not in older states
-    lines = _with_age(statefile.age_lines(host, state), why_lines(state))
-    print_answer(lines, answer, for_tools=as_json)
+    if as_json:
+        keys = ("phase", "story", "condemned", "verdict")
+        newer = ("other_packages", "brought", "crashes", "probation")  # not in older states
+        answer = {key: state.get(key) for key in (*keys, *newer)}
+        print_json({**answer, "failure": last_failure(state)})
+    else:
+        stale = _why_stale(host, state)
+        progress = None if stale else read_progress(host, state)
+        print_screen(why_screen(state, progress, verbose=verbose).blocks(stale))
     return 0
 
 
@@ -78,9 +122,20 @@ def _not_known(error: HostError, code: int, *, as_json: bool) -> int:
     return code
 
 
-def _with_age(age: Sequence[str], lines: Sequence[str]) -> list[str]:
-    """Put the warning about a stale state first, and drop the advice, which assumes a daemon."""
-    return [*age, *(line for line in lines if not (age and line.startswith("to do: ")))]
+def _why_stale(host: Host, state: Mapping[str, Any]) -> Situation | None:
+    """Return why the state is out of date; None if the daemon keeps it current."""
+    age = statefile.age_lines(host, state)
+    if not age:
+        return None
+    text = age[0].removesuffix(".")
+    if not absence.is_daemon_away(host) or absence.is_shutting_down(host):
+        return Situation(WAITING, text)
+    if absence.is_starting(host):
+        return Situation(WAITING, "trialbootd is starting")
+    todo = "start it; «journalctl -u trialbootd» says why it stopped"
+    if mistake := absence.mistake_in_configuration(host):
+        todo = f"correct the configuration, then start it: {mistake}"
+    return Situation(NEEDS_YOU, text, todo, absence.START)
 
 
 def _change_code(outlook: Mapping[str, Any] | None) -> int:

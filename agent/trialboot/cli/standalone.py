@@ -8,8 +8,8 @@ from collections.abc import Mapping
 from typing import Final
 
 from trialboot.cli.statenow import state_of_now
-from trialboot.cli.terminal import log, print_answer, print_json, print_lines
-from trialboot.cli.verdictreport import contract_lines, verdict_lines
+from trialboot.cli.terminal import log, print_json, print_lines, print_screen, progress_line
+from trialboot.cli.verdictreport import NO_PERMISSION, contract_lines, verdict_screen
 from trialboot.config import Mode, read_config
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.facts import Unknown
@@ -17,14 +17,16 @@ from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.values import Trial
 from trialboot.core.verify.facts import or_empty
 from trialboot.core.verify.pings import promised_pings
+from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 from trialboot.host import record_repair
 from trialboot.host.door import Host
 from trialboot.nextboot.outlook import read_outlook_now
 from trialboot.readers.ebpf_objects import read_objects
-from trialboot.report import screens
 from trialboot.report.metrics import render
+from trialboot.report.nextscreen import next_screen
 from trialboot.report.responder import serve
+from trialboot.report.rows import minutes
 from trialboot.report.statefile import without_names
 from trialboot.verify import learned, proof, verification
 from trialboot.verify.amendments import read_amendments
@@ -38,15 +40,28 @@ OUTCOME_CODES: Final[Mapping[Outcome, int]] = {
 UNKNOWN_CONTRACT: Final = 2
 
 
-def verify(host: Host, *, as_json: bool) -> int:
+def verify(host: Host, *, as_json: bool, verbose: bool = False) -> int:
     """Verify this boot now, and store nothing. Raises `TrialbootError`."""
     judgement = _judge_now(host)
-    print_answer(verdict_lines(judgement.verdict), without_names(judgement), for_tools=as_json)
+    if as_json:
+        print_json(without_names(judgement))
+    else:
+        print_screen(verdict_screen(judgement.verdict, verbose=verbose))
     return OUTCOME_CODES[judgement.verdict.outcome]
 
 
 def _judge_now(host: Host) -> Judgement:
-    judgement, _ = verification.verify(host, read_config(host), log)
+    config, newest = read_config(host), learned.newest_contract(host)
+    if isinstance(newest, Unknown) and NO_PERMISSION in newest.why:  # waiting would not help
+        why = "only root may read what this node promises: run «trialboot verify»"
+        verdict = Verdict(outcome=Outcome.UNSURE, reasons=(why,))
+        return Judgement(boot=host.boot_id(), at=host.moment(), verdict=verdict)
+    with progress_line() as show:
+
+        def report(pending: verification.Pending) -> None:
+            show(f"{minutes(pending.sample.at)} of {minutes(pending.deadline)}", pending.awaited)
+
+        judgement, _ = verification.verify(host, config, report)
     return verification.with_headroom(judgement, read_objects(host))
 
 
@@ -93,9 +108,10 @@ def run(host: Host, *, port: int, once: bool) -> int:
         outlook = read_outlook_now(host, Trial())
     except TrialbootError as error:
         log(f"what the next boot changes is not known: {error}")
-    print_lines(screens.next_lines(state_of_now(host, Mode.OBSERVE, Trial(), outlook)))
+    print_screen(next_screen(state_of_now(host, Mode.OBSERVE, Trial(), outlook)).blocks())
     judgement = _judge_now(host)
-    print_lines(["", "verdict on this boot:", *verdict_lines(judgement.verdict)])
+    print_lines(["", "verdict on this boot:"])
+    print_screen(verdict_screen(judgement.verdict))
     trial = Trial(boot=judgement.boot, judged=judgement.verdict)
     state = state_of_now(host, Mode.OBSERVE, trial, outlook)
     if not once:

@@ -1,12 +1,13 @@
 """Prints answers to standard output, and messages to standard error.
 
-On a terminal, lines are wrapped between words, and lines with bad news begin in red. Elsewhere
-they stay whole and plain, so that grep finds them.
+On a terminal, lines are wrapped between words and have color. Elsewhere they stay whole and plain,
+so that grep finds them.
 """
 
 import os
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from typing import Any, Final, TextIO
 
 from trialboot.core.errors import HostError
@@ -18,19 +19,66 @@ from trialboot.report.statefile import FORMAT
 
 _FOR_ROOT: Final = regex(
     r"(?<=[«(])(?=trialboot (?:allow|arm|bless|contract|disarm|drill|go-alone|history|hold|"
-    r"install|observe|release|report|retry|roll-back|uninstall)\b"
+    r"install|observe|release|report|retry|roll-back|uninstall|verify)\b|trialboot may-reboot &&"
     r"|systemctl (?:reboot|reset-failed|restart|start|stop)\b|journalctl\b"
-    r")|(?<=«)(?=(?:apt-get|apt-mark|dnf|dpkg) )"
+    r")|(?<=«)(?=(?:apt-get|apt-mark|dnf|dpkg) )|(?<=&& )(?=systemctl )"
 )
 """Matches the position before a command in a message, if only root can use that command."""
 
 
-_BAD: Final = regex(
-    r"^(?:network worse than before|failed|stranded|verdict: worse|no|danger|trouble|packages"
-    r"|No reboot yet|blocks arming|not armed|trialbootd does not run)(?=[:;.]|$)"
-)
-"""Matches the start of a line that reports something bad or blocking."""
+_BAD: Final = regex(r"^(?:no|trialbootd does not run)(?=[:;.]|$)")
+"""Matches the start of a refusal, in an answer that is only lines."""
+_CLEAR: Final = "\x1b[H\x1b[J"
+_ERASE_LINE: Final = "\r\x1b[K"
 _RED: Final = "\x1b[31m\\g<0>\x1b[m"
+
+
+class Display:
+    """Standard output for a screen that changes.
+
+    A terminal is redrawn. Anything else gets a screen only if more than its clock has changed.
+    """
+
+    def __init__(self) -> None:
+        self._shown: Sequence[Block] | None = None
+
+    def show(self, blocks: Sequence[Block], *, is_last: bool = False) -> None:
+        """Replace the screen that was shown before."""
+        before, self._shown = self._shown, blocks
+        if _can_redraw(sys.stdout) and not (is_last and before is None):
+            write(sys.stdout, _CLEAR)
+        elif before is not None:
+            if not is_last and before[1:] == blocks[1:]:
+                return
+            write(sys.stdout, "\n")
+        print_screen(blocks)
+
+
+@contextmanager
+def progress_line() -> Iterator[Callable[[str, str], None]]:
+    """Yield a function that shows a clock and a text on standard error, until the block ends.
+
+    A terminal has one line that is rewritten. Anything else gets a line for each new text.
+    """
+    texts = [""]
+
+    def show(clock: str, text: str) -> None:
+        if _can_redraw(sys.stderr):
+            line = one_line(f"{clock}  {text}")[: width_of(sys.stderr) - 1]
+            write(sys.stderr, f"{_ERASE_LINE}{line}")
+        elif text != texts[0]:
+            log(f"{clock}  {text}")
+        texts[0] = text
+
+    try:
+        yield show
+    finally:
+        if texts[0] and _can_redraw(sys.stderr):
+            write(sys.stderr, _ERASE_LINE)
+
+
+def _can_redraw(stream: TextIO) -> bool:
+    return stream.isatty() and os.environ.get("TERM", "") not in {"", "dumb"}
 
 
 def print_screen(blocks: Sequence[Block]) -> None:

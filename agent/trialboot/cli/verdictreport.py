@@ -2,7 +2,7 @@
 
 import errno
 import os
-from collections.abc import Iterable
+from collections.abc import Iterator
 from typing import Final
 
 from trialboot.core.facts import Unknown
@@ -16,33 +16,48 @@ from trialboot.core.verify.contract import (
 )
 from trialboot.core.verify.pings import promised_pings
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_idle
+from trialboot.core.words import Outcome
+from trialboot.report.layout import Block, Headline, Table, Tone, faint
+from trialboot.report.rows import ANSWERS, Row, causes_first, first_of, labeled
 
 NO_PERMISSION: Final = os.strerror(errno.EACCES)
-_ANSWERS: Final = {
-    CheckAnswer.PASS: "pass",
-    CheckAnswer.FAIL: "FAIL",
-    CheckAnswer.NO_VERDICT: "not known",
+_OUTCOMES: Final = {
+    Outcome.SOUND: (Tone.GOOD, "SOUND"),
+    Outcome.WORSE: (Tone.BAD, "WORSE"),
+    Outcome.UNSURE: (Tone.WARNING, "UNSURE"),
 }
+_MAX_REASONS: Final = 3
 
 
-def verdict_lines(verdict: Verdict) -> list[str]:
-    """Return lines for the outcome, for each check with its reasons, and for the evidence."""
-    noted = {note for check in verdict.checks for note in check.notes}
-    checked = {reason for check in verdict.checks for reason in check.reasons}
-    return [
-        f"{verdict.outcome}",
-        *(f"  - {reason}" for reason in verdict.reasons if reason not in checked),
-        *(line for check in verdict.checks for line in _check_lines(check)),
-        *(f"  evidence: {line}" for line in verdict.evidence),
-        *(f"  note: {note}" for note in verdict.notes if note not in noted),
+def verdict_screen(verdict: Verdict, *, verbose: bool = False) -> list[Block]:
+    """Return the outcome, a row for each check with its reasons, and the evidence."""
+    active = [check for check in verdict.checks if not is_idle(check)]
+    failed = sum(check.answer is CheckAnswer.FAIL for check in active)
+    passed = sum(check.answer is CheckAnswer.PASS for check in active)
+    count = f"{failed} of {len(active)} checks failed" if failed else f"{passed} checks passed"
+    checked = {text for check in verdict.checks for text in (*check.reasons, *check.notes)}
+    reasons = () if verdict.outcome is Outcome.SOUND else verdict.reasons
+    notes = [note for note in verdict.notes if note not in checked]
+    idle = [] if verbose else [check.name for check in verdict.checks if is_idle(check)]
+    ranked = sorted(active, key=lambda check: [*ANSWERS].index(check.answer))
+    if verbose:
+        ranked += filter(is_idle, verdict.checks)
+    rows = [
+        *labeled("reason", (reason for reason in reasons if reason not in checked)),
+        *(row for check in ranked for row in _check_rows(check, verbose=verbose)),
+        *labeled("idle", [faint(", ".join(idle))] if idle else ()),
+        *labeled("evidence", first_of(verdict.evidence, _MAX_REASONS, verbose=verbose)),
+        *labeled("note", notes),
     ]
+    return [Headline(*_OUTCOMES[verdict.outcome], count if active else ""), "", Table(rows)]
 
 
-def _check_lines(check: Check) -> Iterable[str]:
-    answer = "nothing to look at" if is_idle(check) else _ANSWERS[check.answer]
-    yield f"  {check.name:<12}{answer}"
-    yield from (f"    - {reason}" for reason in check.reasons)
-    yield from (f"    note: {note}" for note in check.notes)
+def _check_rows(check: Check, *, verbose: bool) -> Iterator[Row]:
+    notes = [faint(f"note: {note}") for note in check.notes] if verbose else []
+    reasons = first_of(causes_first(check.reasons), _MAX_REASONS, verbose=verbose, lines=0)
+    first, *others = [*reasons, *notes] or [""]
+    yield check.name, faint("idle") if is_idle(check) else ANSWERS[check.answer], first
+    yield from (("", "", other) for other in others)
 
 
 def contract_lines(

@@ -7,6 +7,7 @@ from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision, Trial
+from trialboot.daemon import journal
 from trialboot.daemon.state import StatePublisher
 from trialboot.host.door import Host
 from trialboot.writers import store
@@ -41,6 +42,13 @@ class CurrentConfig:
         Observe mode takes effect despite a mistake, so that the host can always be disarmed.
         Return False if a file cannot be read now.
         """
+        before = self.config.mode
+        is_readable = self._read(trial)
+        if self.config.mode is not before:
+            journal.log(f"mode {self.config.mode}, was {before}")
+        return is_readable
+
+    def _read(self, trial: Trial) -> bool:
         mode, is_readable = read_mode(self._host), True
         try:
             self.config = read_config(self._host)

@@ -1,5 +1,6 @@
 """Reads the properties of systemd units and runs units, over the system bus."""
 
+from collections.abc import Callable
 from typing import Any, Final
 
 from trialboot.core.errors import HostError
@@ -44,17 +45,22 @@ def start_ours(host: Host, verb: str, *units: str) -> None:
         host.run(("systemctl", "start", "--job-mode=ignore-dependencies", *units))
 
 
-def run_unit(host: Host, unit: str, limit: float) -> str:
+def run_unit(
+    host: Host, unit: str, limit: float, waiting: Callable[[float], None] = lambda _: None
+) -> str:
     """Start a oneshot service, wait for its end, and return its `Result`, such as `success`.
 
     If it is already running, this waits for that run. Raises `HostError` if systemd refuses, or if
-    the service does not end within `limit` seconds; it is then stopped.
+    the service does not end within `limit` seconds; it is then stopped. Meanwhile `waiting` is
+    called with the seconds so far.
     """
     host.call(*MANAGER, "StartUnit", unit, "replace")
-    until = host.monotonic() + limit
+    began = host.monotonic()
     # A oneshot service has a job, with a number above 0, as long as its process runs.
     while unit_property(host, unit, "Unit", "Job")[0]:
-        if host.monotonic() > until:
+        seconds = host.monotonic() - began
+        waiting(seconds)
+        if seconds > limit:
             host.call(*MANAGER, "StopUnit", unit, "replace")
             raise HostError(f"{unit} did not end within {limit:.0f} s")
         host.sleep(_POLL_SECONDS)

@@ -12,6 +12,8 @@ _SLICES: Final = tuple(
 _SHUTDOWN: Final = "shutdown.target"
 """Its job waits until all services have ended, whether the host reboots or is switched off."""
 SHUTTING_DOWN: Final = "trialbootd has ended, as this host is shutting down"
+STARTING: Final = "trialbootd is about to start; «trialboot status --watch» waits for it"
+START: Final = "systemctl start trialbootd"
 
 
 def is_daemon_away(host: Host) -> bool:
@@ -25,7 +27,16 @@ def is_daemon_away(host: Host) -> bool:
 
 def why_away(host: Host, since: str = "trialbootd does not run") -> str:
     """Return the message that the daemon is not running, with advice except during a shutdown."""
-    return SHUTTING_DOWN if is_shutting_down(host) else f"{since}; to do: {how_to_start(host)}"
+    if is_shutting_down(host):
+        return SHUTTING_DOWN
+    return STARTING if is_starting(host) else f"{since}; to do: {how_to_start(host)}"
+
+
+def is_starting(host: Host) -> bool:
+    """Return whether systemd is about to start the daemon, as it is early in a boot."""
+    from trialboot.readers import startup  # noqa: PLC0415  rarely needed
+
+    return startup.is_waiting(host, "trialbootd.service") is True
 
 
 def is_shutting_down(host: Host) -> bool:
@@ -38,13 +49,18 @@ def is_shutting_down(host: Host) -> bool:
 
 def how_to_start(host: Host) -> str:
     """Return how to start the daemon; a mistake in the configuration has to be corrected first."""
+    if mistake := mistake_in_configuration(host):
+        return f"correct the configuration, then «{START}»: {mistake}"
+    return f"«{START}»; why: «journalctl -u trialbootd»"
+
+
+def mistake_in_configuration(host: Host) -> str:
+    """Return the mistake that keeps the daemon from starting; empty if none is known."""
     from trialboot.config import read_config  # noqa: PLC0415  rarely needed
 
-    start = "«systemctl start trialbootd»"
     try:
         read_config(host)
     except ConfigError as error:
-        if isinstance(error.__cause__, PermissionError):
-            return start  # root may be able to read it, so we cannot say more
-        return f"correct the configuration, then {start}: {error}"
-    return f"{start}; why: «journalctl -u trialbootd»"
+        # Root may be able to read it.
+        return "" if isinstance(error.__cause__, PermissionError) else str(error)
+    return ""

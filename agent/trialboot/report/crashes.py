@@ -1,6 +1,5 @@
-"""Reports the probation of the known-good and how boots ended, as state and as lines."""
+"""Reports the probation of the known-good and how boots ended, for the state file."""
 
-from collections.abc import Iterator, Mapping
 from datetime import datetime, timedelta
 from typing import Any
 
@@ -8,8 +7,6 @@ from trialboot.core.timestamp import NEVER, Timestamp, timestamp_of
 from trialboot.core.trial.bootend import BootEnd, Ends
 from trialboot.core.trial.probation import why_crashed
 from trialboot.core.trial.values import Trial, guard_of
-
-# --- the state ----------------------------------------------------------------------------------
 
 
 def probation_of(trial: Trial, seconds: float) -> dict[str, Any] | None:
@@ -55,27 +52,3 @@ def end_of(end: BootEnd) -> dict[str, Any]:
         "lines": list(end.lines),
         "drill": end.on_purpose,
     }
-
-
-# --- screens: older state files have none of these keys -----------------------------------------
-
-
-def probation_lines(state: Mapping[str, Any]) -> Iterator[str]:
-    """Yield until when the known-good is on probation, and what has happened in it."""
-    probation = state.get("probation")
-    if not probation:
-        return
-    unexplained = probation["abrupt_ends"] - probation["crashes"]
-    counts = f"crashes: {probation['crashes']}, other ends without a shutdown: {unexplained}"
-    so_far = counts if probation["abrupt_ends"] else "no crash so far"
-    yield f"probation: until {probation['until'][:10]}; {so_far}"
-
-
-def crash_lines(state: Mapping[str, Any]) -> Iterator[str]:
-    """Yield the last crash with its first lines, if it happened since the story began."""
-    last = (state.get("crashes") or {}).get("last")
-    if not last or (state["story"] and last["at"] < state["story"][0]["at"]):
-        return
-    how = "a panic" if last["how"] == "panic" else "a reset by the watchdog"
-    yield f"  last crash: {how} of {last['release'] or 'an unknown kernel'}, {last['at'][:10]}"
-    yield from (f"    {line}" for line in last["lines"][:3])

@@ -6,7 +6,7 @@ from typing import Any
 from trialboot.core.words import Answer, Phase
 from trialboot.report.fleetreports import mistake_rows, report_blocks, shown_change
 from trialboot.report.following import waits_for_fleet
-from trialboot.report.layout import Block, Command, Headline, Style, Table, Tone, render
+from trialboot.report.layout import Block, Command, Headline, Table, Tone
 
 
 def fleet_screen(state: Mapping[str, Any], age: str, lock: str = "") -> list[Block]:
@@ -39,11 +39,6 @@ def fleet_screen(state: Mapping[str, Any], age: str, lock: str = "") -> list[Blo
         "",
         _command(state, fleet) if is_armed else "",
     ]
-
-
-def fleet_lines(state: Mapping[str, Any], age: str) -> list[str]:
-    """Return the screen as plain lines."""
-    return render(fleet_screen(state, age), Style())
 
 
 def _without_board(state: Mapping[str, Any], lock: str) -> Headline:

@@ -46,19 +46,19 @@ def tells_after_reboot(state: Mapping[str, Any]) -> bool:
 
 def is_held_back(state: Mapping[str, Any]) -> bool:
     """Return whether this host wants another boot set than the known-good, which boots."""
-    return bool(_why_known_good(state)) or (
-        _is_left_on_kept(state) and bool(state["next"]["changes"])
+    return bool(why_known_good(state)) or (
+        is_left_on_kept(state) and bool(state["next"]["changes"])
     )
 
 
 def waits_for_fleet(state: Mapping[str, Any]) -> bool:
     """Return whether an armed candidate waits until the fleet lets this node try it."""
-    return state["phase"] == Phase.ARMED and bool(state["next"]) and bool(_why_known_good(state))
+    return state["phase"] == Phase.ARMED and bool(state["next"]) and bool(why_known_good(state))
 
 
 def only_tries_nothing(state: Mapping[str, Any]) -> bool:
     """Return whether the only reason against a reboot is that it would not try the change."""
-    held_back = _why_known_good(state) if state["next"] else ""
+    held_back = (state["next"] or {}).get("held_back")
     return bool(held_back) and state["may_reboot"]["reasons"] == [held_back]
 
 
@@ -82,8 +82,8 @@ def waits_for_contract(state: Mapping[str, Any]) -> str:
 def _known_good_sentence(state: Mapping[str, Any]) -> str:
     """Return why the known-good boots next; empty if it does not, or that needs no mention."""
     good, running = state["known_good"], state["running"]
-    why, damage = _why_known_good(state), state["next"]["damage"]
-    if _is_left_on_kept(state):
+    why, damage = why_known_good(state), state["next"]["damage"]
+    if is_left_on_kept(state):
         return "The next boot stays on the kept boot set: it is still the boot loader's default."
     if state["next"]["loads"] is None:
         return ""  # the boot loader's menu is not understood, or another menu is in effect
@@ -105,13 +105,16 @@ def _known_good_sentence(state: Mapping[str, Any]) -> str:
     return f"The next boot {verb} the known-good {named(good)}{f': {why}' if why else ''}."
 
 
-def _is_left_on_kept(state: Mapping[str, Any]) -> bool:
+def is_left_on_kept(state: Mapping[str, Any]) -> bool:
     """Return whether a kept boot set is still the default, though the record of it was lost."""
     return bool(state["report_only"]) and state["next"]["loads"] == KNOWN_GOOD
 
 
-def _why_known_good(state: Mapping[str, Any]) -> str:
-    return str(state["next"].get("held_back", ""))  # an older version's state file has none
+def why_known_good(state: Mapping[str, Any]) -> str:
+    """Return why the known-good boots next instead of the wanted boot set; or empty."""
+    # Older state files have neither key. A recall asks for a reboot, so nothing is `held_back`.
+    is_recalled = state["phase"] != Phase.ARMED and state["next"]["changes"]
+    return str(state["next"].get("held_back") or (is_recalled and state.get("wants_reboot")) or "")
 
 
 def first_row(state: Mapping[str, Any]) -> Mapping[str, str] | None:

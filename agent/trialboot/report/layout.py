@@ -56,6 +56,8 @@ class Toned(NamedTuple):
     tone: Tone
     word: str
     rest: str = ""
+    most: int = 0
+    """As the last cell of a row, it is cut after this many lines."""
 
 
 Cell: TypeAlias = str | Toned
@@ -122,6 +124,11 @@ def faint(text: str) -> Toned:
     return Toned(Tone.FAINT, text)
 
 
+def brief(cell: Cell, most: int) -> Toned:
+    """Return a cell that is cut after `most` lines; with 0 it stays whole."""
+    return _toned(cell)._replace(most=most)
+
+
 def style_of(stream: TextIO) -> Style:
     """Return the style for a stream. NO_COLOR (no-color.org) and TERM=dumb turn color off."""
     if not stream.isatty():
@@ -178,16 +185,16 @@ def _table_lines(table: Table, style: Style) -> list[str]:
 
 def _row_lines(row: list[Toned], widths: list[int], table: Table, style: Style) -> list[str]:
     *cells, last = row
-    start = " " * table.indent
-    margin = start
+    most = last.most or table.most
+    start = margin = " " * table.indent
     for cell, width in zip(cells, widths, strict=False):
         text = _paint(cell.word, cell.tone.value, style) + cell.rest
         start += with_plain_quotes(text) + " " * (width - _length(cell)) + _GAP
         margin += " " * width + _GAP
     if cells and style.width - len(margin) < min(_NARROWEST, _length(last)):
         below = " " * table.indent + _GAP
-        return [start.rstrip(), *_cell_lines(last, style, below, below, most=table.most)]
-    first, *others = _cell_lines(last, style, margin, margin, most=table.most)
+        return [start.rstrip(), *_cell_lines(last, style, below, below, most=most)]
+    first, *others = _cell_lines(last, style, margin, margin, most=most)
     return [(start + first[len(margin) :]).rstrip(), *others]
 
 
@@ -208,8 +215,12 @@ def _cell_lines(
 
 
 def _clean(cell: Cell, style: Style) -> Toned:
-    tone, word, rest = Toned(Tone.PLAIN, cell) if isinstance(cell, str) else cell
-    return Toned(tone, style.edit(one_line(word)), style.edit(one_line(rest)))
+    tone, word, rest, most = _toned(cell)
+    return Toned(tone, style.edit(one_line(word)), style.edit(one_line(rest)), most)
+
+
+def _toned(cell: Cell) -> Toned:
+    return Toned(Tone.PLAIN, cell) if isinstance(cell, str) else cell
 
 
 def _length(cell: Toned) -> int:

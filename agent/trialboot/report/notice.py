@@ -4,7 +4,6 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from trialboot.core.words import Phase, read_as
-from trialboot.report.advice import has_worse_network
 from trialboot.report.blame import is_blamed
 from trialboot.report.following import (
     named,
@@ -14,35 +13,33 @@ from trialboot.report.following import (
     waits_for_one_shot,
 )
 from trialboot.report.layout import WIDTH, fill
+from trialboot.report.summary import is_worse
 
 MAX_NOTICE: Final = 4
 """The maximum number of lines. The scripts that print the notice stop after one more."""
 _PREFIX: Final = "trialboot: "
-UNPINNED: Final = "A pre-check failed, and nothing holds it back here"
+_THIS_BOOT: Final = "running command line"
+_UNPINNED: Final = "A pre-check failed, and nothing holds it back here"
 
 
-def condemned_lines(state: Mapping[str, Any]) -> Iterator[str]:
-    """Yield the reason for each failed boot set, without repeating the verdict shown below."""
-    reasons = (state["verdict"] or {}).get("reasons", ())
-    for failed in state["condemned"]:
-        why = failed["why"].removeprefix(f"{failed['release']} ")
-        first = next((reason for reason in reasons if reason in why), "")
-        shown = f"{why.partition(first)[0].rstrip(': ')}, for the reasons below" if first else why
-        yield f"{'failed' if is_blamed(failed) else 'not proven'}: {failed['release']}: {shown}"
+def against_protection(state: Mapping[str, Any]) -> list[str]:
+    """Return what the next boot would not recover from, if it is a trial."""
+    if state["phase"] != Phase.ARMED or not state["next"] or waits_for_fleet(state):
+        return []
+    # The trial does not run with this boot's command line.
+    return [why for why in state["next"]["protection"]["reasons"] if _THIS_BOOT not in why]
 
 
 def unprotected_lines(state: Mapping[str, Any]) -> list[str]:
     """Return, before a trial, which failure this host would not undo by itself."""
-    protection = (state["next"] or {}).get("protection")
-    is_next = state["phase"] == Phase.ARMED and not waits_for_fleet(state)
-    if not is_next or not protection or not protection["reasons"]:
+    if not (reasons := against_protection(state)):
         return []
-    first, *others = protection["reasons"]
+    first, *others = reasons
     more = f" (and {len(others)} more: trialboot doctor)" if others else ""
-    return [f"Protection is {protection['level']}: {first}{more}."]
+    return [f"Protection is {state['next']['protection']['level']}: {first}{more}."]
 
 
-def damage_lines(state: Mapping[str, Any]) -> list[str]:
+def _damage_lines(state: Mapping[str, Any]) -> list[str]:
     """Return the known-good's damage, unless the sentence about the next boot mentions it."""
     outlook = state["next"]
     if not outlook:
@@ -51,7 +48,7 @@ def damage_lines(state: Mapping[str, Any]) -> list[str]:
     return [f"The known-good is not whole: {w}." for w in outlook["damage"] if w not in shown]
 
 
-def failed_before_lines(state: Mapping[str, Any]) -> list[str]:
+def _failed_before_lines(state: Mapping[str, Any]) -> list[str]:
     """Return a line if the candidate has failed here before; older state files lack the key."""
     why = state.get("failed_before")
     return [f"It has failed here before: {why}."] if why else []
@@ -67,7 +64,7 @@ def notice_lines(state: Mapping[str, Any]) -> list[str]:
     if not lines:
         return []
     is_calm = state["phase"] in {Phase.STEADY, Phase.ARMED}
-    more = "status" if state["report_only"] or has_worse_network(state) else "next"
+    more = "status" if state["report_only"] or is_worse(state) else "next"
     end = f"more: trialboot {more if is_calm else 'why'}"
     return [f"{_PREFIX}{line}" for line in (*lines[:MAX_NOTICE], end)]
 
@@ -80,10 +77,10 @@ def _notices(state: Mapping[str, Any]) -> Iterator[str]:
     yield from _calm_notices(state) if is_calm else _trial_notices(state)
     if outlook and (outlook["changes"] != [] or outlook["damage"]) and (is_calm or refused):
         yield next_boot(state)
-    yield from damage_lines(state)
-    yield from failed_before_lines(state) if state["phase"] == Phase.ARMED else ()
+    yield from _damage_lines(state)
+    yield from _failed_before_lines(state) if state["phase"] == Phase.ARMED else ()
     if refused and not waits_for_one_shot(state) and not waits_for_contract(state):
-        head = "It is not tried" if state["pinned"] or refused["obstacles"] else UNPINNED
+        head = "It is not tried" if state["pinned"] or refused["obstacles"] else _UNPINNED
         yield f"{head}: {[*refused['obstacles'], *refused['objections']][0]}"
     yield from unprotected_lines(state)
 
@@ -91,15 +88,17 @@ def _notices(state: Mapping[str, Any]) -> Iterator[str]:
 def _calm_notices(state: Mapping[str, Any]) -> Iterator[str]:
     if state["report_only"]:
         yield "the record could not be read: only reports are made"
-    if has_worse_network(state):
+    if is_worse(state):
         first, *others = state["verdict"]["reasons"]
         more = f" (and {len(others)} more)" if others else ""
-        yield f"the network is worse than before: {first}{more}"
+        yield f"this node is worse than before: {first}{more}"
 
 
 def _trial_notices(state: Mapping[str, Any]) -> Iterator[str]:
     yield f"{read_as(state['phase'])}: {state['meaning']}"
     if state["phase"] == Phase.TRIAL:
         yield f"a reboot now would go back to the known-good {named(state['known_good'])}"
-    else:
-        yield from list(condemned_lines({**state, "verdict": None}))[-1:]
+    elif state["condemned"]:
+        failed = state["condemned"][-1]
+        why = failed["why"].removeprefix(f"{failed['release']} ")
+        yield f"{'failed' if is_blamed(failed) else 'not proven'}: {failed['release']}: {why}"

@@ -22,7 +22,14 @@ from trialboot.core.trial.drill import CUT_OFF
 from trialboot.core.trial.may_reboot import known_half_installed
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.reboot import boots_another, why_held_back
-from trialboot.core.trial.values import Choice, Condemned, Trial, is_cut_off, is_known_good
+from trialboot.core.trial.values import (
+    Choice,
+    Condemned,
+    Trial,
+    default_of,
+    is_cut_off,
+    is_known_good,
+)
 from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_idle
 from trialboot.core.words import Control, Outcome, Phase
 from trialboot.report.crashes import crashes_of, probation_of
@@ -112,6 +119,7 @@ def state_of(view: View) -> dict[str, Any]:
         "trouble": list(view.trouble),
         "pinned": trial.pinned and not view.being_kept,
         "known_good": _boot_set(trial.known_good),
+        "kept_entry": _kept_entry(view),
         "previous": _boot_set(trial.previous),
         "probation": probation_of(trial, view.probation_seconds),
         "crashes": crashes_of(view.ends),
@@ -162,6 +170,15 @@ def _meaning(view: View) -> str:
             return "a change waits until the fleet lets this node try it"
     control = trial.condemned[-1].control if trial.condemned else None
     return _COMPARED.get((trial.phase, control), _PHASES[trial.phase])
+
+
+def _kept_entry(view: View) -> dict[str, bool] | None:
+    """Return whether our menu entry has booted what it holds now, and anything at all."""
+    good = default_of(view.trial)
+    if good is None or not view.trial.pinned or view.being_kept or view.outlook is None:
+        return None
+    boots = view.outlook.kept_boots
+    return {"booted": good.fingerprint in boots, "ever_booted": bool(boots)}
 
 
 def _drill(view: View) -> dict[str, Any] | None:
@@ -230,7 +247,7 @@ def _brought(view: View) -> dict[str, str] | None:
         return None
     run = found.run
     fields = {"time": run.time, "manager": run.manager, "command": run.command, "user": run.user}
-    return {**fields, "undo": found.undo, "hold": found.hold}
+    return {**fields, "advice": found.advice, "undo": found.undo, "hold": found.hold}
 
 
 def _transaction(item: Transaction) -> dict[str, Any]:

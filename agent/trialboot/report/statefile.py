@@ -22,7 +22,6 @@ from trialboot.report.notice import notice_lines
 
 FORMAT: Final = 1
 MESSAGE_OF_THE_DAY: Final = f"{RUN}/motd"
-PROGRESS: Final = f"{RUN}/verifying"
 NOTICE: Final = f"{RUN}/notice"
 """packaging/dpkg/package-notice prints this file at the end of a package run."""
 
@@ -79,19 +78,6 @@ def write_state(host: Host, state: Mapping[str, Any]) -> None:
     target.parent.mkdir(parents=True, exist_ok=True)
     write_durably(target, f"{as_json(state, indent=1)}\n".encode(), mode=0o644)
     _write_lines(host, MESSAGE_OF_THE_DAY, notice_lines(state))
-
-
-def write_progress(host: Host, text: str) -> None:
-    """Write the progress of this boot's verification. All users may read it."""
-    _write_lines(host, PROGRESS, [text])
-
-
-def read_progress(host: Host, state: Mapping[str, Any]) -> str:
-    """Return the progress of the running verification; empty if none is running."""
-    try:
-        return host.read_text(PROGRESS).strip() if state.get("verifying") else ""
-    except HostError:
-        return ""
 
 
 def write_notice(host: Host, state: Mapping[str, Any]) -> None:

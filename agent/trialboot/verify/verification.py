@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Final
+from typing import Final, NamedTuple
 
 from trialboot.config import Config, Verify
 from trialboot.core.dataclass import dataclass
@@ -61,9 +61,29 @@ from trialboot.writers import store
 
 MAX_HEADROOM: Final = 3
 """The number of programs whose headroom is part of a verdict."""
-Progress = Callable[[str], None]
 Look = Callable[[Host], Observation]
 """Takes one sample."""
+
+
+class Pending(NamedTuple):
+    """A sample that brings no verdict yet."""
+
+    sample: Sample
+    deadline: float
+
+    @property
+    def awaited(self) -> str:
+        """The checks for which the verdict waits, and the first reason of each."""
+        waiting = (
+            check
+            for check in self.sample.checks
+            if check.answer is not CheckAnswer.PASS and not is_idle(check)
+        )
+        reasons = "; ".join(f"{check.name}: {check.reasons[0]}" for check in waiting)
+        return f"waiting for {reasons}" if reasons else "passing, settling"
+
+    def __str__(self) -> str:
+        return f"{self.sample.at:.0f} s of {self.deadline:.0f} s: {self.awaited}"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -118,7 +138,7 @@ def _failed_cut_off(trial: Trial) -> bool:
 
 
 def verify(
-    host: Host, config: Config, progress: Progress, look: Look = observe
+    host: Host, config: Config, progress: Callable[[Pending], None], look: Look = observe
 ) -> tuple[Judgement, Observation]:
     """Take samples until `judge_samples` returns a verdict. Raises `HostError`.
 
@@ -164,7 +184,7 @@ def _api_server(host: Host, baseline: Baseline, seen: Observation) -> ApiServer 
 
 
 def _sample_until_verdict(
-    host: Host, config: Config, baseline: Baseline, progress: Progress, look: Look
+    host: Host, config: Config, baseline: Baseline, progress: Callable[[Pending], None], look: Look
 ) -> tuple[Verdict, Observation]:
     patience = patience_of(config.verify)
     began = host.monotonic()
@@ -195,19 +215,10 @@ def _sample_until_verdict(
         verdict = judge_samples(samples, patience)
         if verdict is not None:
             return verdict, seen
-        progress(f"{samples[-1].at:.0f} s of {patience.deadline:.0f} s: {_awaited(checks)}")
+        progress(Pending(samples[-1], patience.deadline))
         samples = samples[-_samples_kept(config) :]
         ask_gateways(seen.network)
         host.sleep(config.verify.interval_seconds)
-
-
-def _awaited(checks: tuple[Check, ...]) -> str:
-    """Return for which checks a verdict waits, and the first reason of each."""
-    waiting = (
-        check for check in checks if check.answer is not CheckAnswer.PASS and not is_idle(check)
-    )
-    reasons = "; ".join(f"{check.name}: {check.reasons[0]}" for check in waiting)
-    return f"waiting for {reasons}" if reasons else "passing, settling"
 
 
 def patience_of(settings: Verify) -> Patience:

@@ -2,17 +2,20 @@
 
 import sys
 from contextlib import suppress
+from functools import partial
 
 from trialboot.config import read_config, read_right_part
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement
 from trialboot.core.verify.facts import Observation
+from trialboot.core.verify.verdict import is_idle
 from trialboot.core.words import Outcome
 from trialboot.host.door import Host
 from trialboot.host.output import say
 from trialboot.readers.ebpf_objects import read_objects
-from trialboot.report.statefile import write_progress
+from trialboot.report.progress import Progress, delete_progress, write_progress
+from trialboot.report.rows import causes_first
 from trialboot.verify import learned, verification
 from trialboot.workers import service
 from trialboot.writers import store
@@ -37,7 +40,9 @@ def work(host: Host) -> None:
         config = read_config(host)
     except ConfigError as error:
         config, mistake = read_right_part(host), error
-    judgement, observation = verification.verify(host, config, lambda text: _report(host, text))
+    judgement, observation = verification.verify(host, config, partial(report_progress, host))
+    with suppress(OSError):
+        delete_progress(host)
     if mistake and judgement.verdict.outcome is not Outcome.WORSE:
         raise mistake
     objects = read_objects(host)
@@ -49,11 +54,17 @@ def work(host: Host) -> None:
     service.save_if_possible(lambda: store.save(host, EBPF, objects))
 
 
-def _report(host: Host, text: str) -> None:
+def report_progress(host: Host, pending: verification.Pending) -> None:
     """Log the progress of the verification, and show it in the status."""
-    say(text)
+    say(str(pending))
+    sample, deadline = pending
+    checks = {
+        str(check.name): (str(check.answer), "".join(causes_first(check.reasons)[:1]))
+        for check in sample.checks
+        if check.reasons or not (check.idle or is_idle(check))
+    }
     with suppress(OSError):  # on a full disk it is still in the journal
-        write_progress(host, text)
+        write_progress(host, Progress(sample.at, deadline, checks))
 
 
 def _learn(host: Host, judgement: Judgement, observation: Observation) -> None:

@@ -12,7 +12,6 @@ from typing import Any, Final
 import pytest
 
 import trialboot.cli
-from tests.fakes.folder import folder_host
 from tests.host.conftest import run_inside
 from tests.unit.boot_hosts import controlled_fedora, controlled_systemd_boot
 from tests.unit.cli.shell import BUS, Shell
@@ -37,7 +36,10 @@ from trialboot.core.errors import HostError
 from trialboot.core.nextboot.change import Change
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Area, Outcome, Phase
-from trialboot.report import screens, statefile, story
+from trialboot.report.layout import Style, render
+from trialboot.report.nextscreen import next_screen
+from trialboot.report.statusscreen import status_screen
+from trialboot.report.whyscreen import why_screen
 from trialboot.verify.proof import reached_before
 from trialboot.writers import store
 
@@ -69,40 +71,30 @@ def test_without_a_state_file_monitoring_reads_that_it_is_not_known(
 
 
 @pytest.mark.parametrize(
-    ("command", "lines"),
+    ("command", "screen"),
     [
-        ("status", screens.status_lines),
-        ("next", screens.next_lines),
-        ("why", story.why_lines),
+        ("status", status_screen),
+        ("next", next_screen),
+        ("why", why_screen),
     ],
 )
 def test_a_command_prints_the_reports_lines_and_asks_nobody(
-    shell: Shell, command: str, lines: Any
+    shell: Shell, command: str, screen: Any
 ) -> None:
     made = state(trial(Phase.ARMED, candidate=NEW))
     shell.knows(made)
     assert shell.run(command) == 0
-    assert shell.out.splitlines() == lines(made)
+    assert shell.out.splitlines() == render(screen(made).blocks(), Style())
     assert (shell.err, shell.calls) == ("", [])
 
 
 def test_status_does_not_promise_a_verdict_of_a_dead_daemon(shell: Shell) -> None:
     shell.knows(state(trial(Phase.STEADY, judged=PROVEN), verifying=True))
     assert shell.run("status") == 0
-    assert "\nverdict: sound; a new one is pending\n" in shell.out
+    assert "sound: 1 check passed; checking again\n" in shell.out
     (shell.root / "sys/fs/cgroup/system.slice").mkdir(parents=True)
     assert shell.run("status") == 0
-    assert "\nverdict: sound\n" in shell.out
-
-
-def test_status_says_how_far_the_verification_is(shell: Shell) -> None:
-    shell.knows(state(trial(Phase.TRIAL), verifying=True))
-    statefile.write_progress(
-        folder_host(shell.root), "70 s of 600 s: waiting for units: a is away"
-    )
-    assert shell.run("status") == 0
-    told = "verdict: none on this boot yet; 70 s of 600 s: waiting for units: a is away"
-    assert told in shell.out
+    assert "sound: 1 check passed\n" in shell.out
 
 
 def test_status_is_one_line_and_a_code_for_monitoring_if_asked(shell: Shell) -> None:
@@ -120,7 +112,21 @@ def test_status_is_one_line_and_a_code_for_monitoring_if_asked(shell: Shell) -> 
     [
         ("status", set(state(trial(Phase.STEADY)))),
         ("next", {"format", "phase", "refused", "next"}),
-        ("why", {"format", "phase", "other_packages", "story", "condemned", "verdict"}),
+        (
+            "why",
+            {
+                "format",
+                "phase",
+                "other_packages",
+                "story",
+                "condemned",
+                "verdict",
+                "brought",
+                "crashes",
+                "probation",
+                "failure",
+            },
+        ),
     ],
 )
 def test_json_is_one_object_with_a_format(shell: Shell, command: str, keys: set[str]) -> None:
@@ -130,6 +136,7 @@ def test_json_is_one_object_with_a_format(shell: Shell, command: str, keys: set[
     found = json.loads(shell.out)
     assert set(found) == keys
     assert found["format"] == 1
+    made["failure"] = made["condemned"][0]
     assert {key: made[key] for key in keys} == found
 
 
@@ -186,7 +193,7 @@ def test_run_once_changes_nothing_and_leaves_nothing_behind(shell: Shell) -> Non
     code, out = run_inside(lambda: (shell.main(host.host, "run", "--once"), shell.out))
     assert code == 0
     lines = out.splitlines()
-    assert lines[0] == "The next boot changes nothing that could be seen."
+    assert lines[0] == "NO CHANGE: the next boot is the same as this boot, as far as can be seen"
     assert "verdict on this boot:" in lines
     assert contents(shell.root / "boot") == before
     assert not (shell.root / "var/lib/trialboot").exists()
@@ -207,13 +214,13 @@ def test_a_host_that_cannot_be_looked_at_is_told_in_one_line(shell: Shell) -> No
     )
     assert code == 0
     assert "what the next boot changes is not known: the running kernel cannot be read" in err
-    assert "What the next boot changes is not known yet" in out
+    assert "UNKNOWN: the next boot is not known" in out
 
 
 def test_next_now_looks_by_itself_and_remembers_nothing(shell: Shell) -> None:
     host = debian(shell.root)
     assert shell.main(host.host, "next", "--now", "--exit-code") == 0
-    assert shell.out.startswith("The next boot changes nothing that")
+    assert shell.out.startswith("NO CHANGE: the next boot is the same as this boot, as far as")
     assert not (shell.root / "var/lib/trialboot").exists()
     host.install_kernel(NEW_RELEASE, "bnx2")
     host.menu(NEW_RELEASE)
@@ -234,9 +241,7 @@ def test_may_reboot_answers_by_its_exit_code(shell: Shell) -> None:
     assert shell.out == "yes: nothing speaks against a reboot\n"
     shell.daemon = state(trial(Phase.TRIAL), against_reboot=("this boot is on trial",))
     assert shell.run("may-reboot") == 1
-    assert shell.out == (
-        "no:\n  this boot is on trial\nto do: nothing yet; the verdict is pending\n"
-    )
+    assert shell.out.startswith("no:\n  this boot is on trial\nto do: nothing: a trial that fails")
     assert shell.run("may-reboot", "--json") == 1
     found = json.loads(shell.out)
     assert found == {"format": 1, "answer": False, "reasons": ["this boot is on trial"]}
@@ -313,7 +318,7 @@ def test_the_daemon_is_asked_to_read_the_file_again(node: Shell, command: str) -
     assert node.run(command) == 0
     assert node.asked == ["Reload"]
     assert node.out == ""
-    assert "«trialboot status» shows" in node.err
+    assert node.err.startswith("ARMED: " if command == "arm" else "disarmed: ")
 
 
 @pytest.mark.parametrize(
@@ -407,7 +412,7 @@ def verbs_of(parser: argparse.ArgumentParser) -> dict[str, str]:
     return {name: verb.format_help() for name, verb in verbs.choices.items()}
 
 
-@pytest.mark.parametrize("argv", [[], ["explode"], ["status", "--colour"]])
+@pytest.mark.parametrize("argv", [["explode"], ["status", "--colour"]])
 def test_a_wrong_command_line_is_told_on_stderr(shell: Shell, argv: list[str]) -> None:
     with pytest.raises(SystemExit) as left:
         shell.run(*argv)

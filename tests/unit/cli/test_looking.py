@@ -42,8 +42,8 @@ def test_the_latest_change_is_waited_for(shell: Shell) -> None:
     old = seen(outdated=NOT_LOOKED_AT)
     code, waited = ask(shell, old, old, seen(CHANGE))
     assert (code, waited < 1) == (1, True)
-    assert "release: 6.1 → 6.2" in shell.out
-    assert "up to date" not in shell.out
+    assert "kernel  6.1 → 6.2" in shell.out
+    assert "outdated" not in shell.out
     assert shell.err.splitlines() == ["waiting: the next boot is being looked at"]
 
 
@@ -51,26 +51,28 @@ def test_the_first_look_of_a_daemon_that_has_just_started_is_waited_for(shell: S
     started = {**seen(), "next": None}
     code, waited = ask(shell, started, started, seen(CHANGE))
     assert (code, waited < 1) == (1, True)
-    assert "release: 6.1 → 6.2" in shell.out
+    assert "kernel  6.1 → 6.2" in shell.out
 
 
 def test_a_look_that_does_not_come_is_told(shell: Shell) -> None:
     code, waited = ask(shell, seen(outdated=NOT_LOOKED_AT))
     assert (code, round(waited)) == (2, 60)
-    assert shell.out.startswith(f"Not up to date: {NOT_LOOKED_AT}.\n")
+    assert shell.out.startswith("OUTDATED: ")
+    assert NOT_LOOKED_AT in shell.out
 
 
 def test_a_package_run_is_not_waited_for(shell: Shell) -> None:
     assert ask(shell, seen(outdated=PACKAGE_RUN)) == (2, 0)
-    assert shell.out.startswith(f"Not up to date: {PACKAGE_RUN}.\n")
+    assert shell.out.startswith("OUTDATED: ")
+    assert PACKAGE_RUN in shell.out
 
 
 def test_status_tells_it_beside_the_next_boot(shell: Shell) -> None:
     shell.knows(seen(outdated=PACKAGE_RUN))
     assert shell.run("status") == 0
     lines = shell.out.splitlines()
-    first = next(number for number, line in enumerate(lines) if line.startswith("next boot: "))
-    assert lines[first + 1] == f"  - not up to date: {PACKAGE_RUN}"
+    first = next(number for number, line in enumerate(lines) if "next boot  " in line)
+    assert lines[first + 1].strip() == f"not up to date: {PACKAGE_RUN}"
 
 
 def test_the_fleet_is_asked_by_now_whether_a_reboot_tries_what_waits(tmp_path: Path) -> None:
@@ -132,7 +134,7 @@ def test_a_cordon_that_is_gone_is_not_told_any_more(tmp_path: Path) -> None:
     desk = Desk(tmp_path, OLD)
     assert desk.status() < 1
     assert desk.asked == ["LookAtNode"]
-    assert "cluster: not cordoned (seen 01-01 12:00Z)" in desk.out
+    assert "cluster     not cordoned" in desk.out
 
 
 def test_whose_turn_it_is_is_asked_for_where_a_change_waits(tmp_path: Path) -> None:
@@ -151,14 +153,15 @@ def test_an_api_server_that_is_away_costs_seconds(tmp_path: Path) -> None:
     desk = Desk(tmp_path, OLD)
     desk.answers = False
     assert PATIENCE <= desk.status() < PATIENCE + 1
-    assert f"cluster: {WHOSE} (seen 01-01 11:50Z)" in desk.out
+    assert "cordoned by kubectl-cordon" in desk.out
+    assert "seen 01-01 11:50 UTC" in desk.out
 
 
 def test_who_may_not_ask_reads_what_was_seen(tmp_path: Path) -> None:
     desk = Desk(tmp_path, OLD)
     desk.broken = HostError("Rejected send message")
     assert desk.status() == 0
-    assert "(seen 01-01 11:50Z)" in desk.out
+    assert "seen 01-01 11:50 UTC" in desk.out
 
 
 @pytest.mark.parametrize(

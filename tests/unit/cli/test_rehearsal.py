@@ -9,7 +9,8 @@ import pytest
 from tests.fakes.folder import write
 from tests.unit.cli.shell import Shell
 from tests.unit.cli.test_looking import PACKAGE_RUN, seen
-from trialboot.cli.rehearsal import code_of, lines_of
+from tests.unit.report.shown import lines_of
+from trialboot.cli.rehearsal import code_of, rehearsal_screen
 from trialboot.core.bootset import Fingerprint
 from trialboot.core.errors import HostError
 from trialboot.core.nextboot.rehearsal import Rehearsal
@@ -44,6 +45,19 @@ def test_without_an_answer_it_is_told_what_is_refused_all_the_same() -> None:
         initrd="junk",
         unknown="busy",
     )
-    first, why = lines_of(found)
-    assert (code_of(found), first) == (1, "Not rehearsed: busy.")
-    assert why == "  - in a rehearsal its kernel could not use its initrd: junk"
+    assert code_of(found) == 1
+    assert lines_of(rehearsal_screen(found)) == [
+        "REFUSED: 6.2",
+        "result Not rehearsed: busy.",
+        "refused in a rehearsal its kernel could not use its initrd: junk",
+    ]
+
+
+def test_progress_is_shown_while_the_unit_runs(shell: Shell) -> None:
+    def systemd(*words: Any, **_: Any) -> Any:
+        return {"Job": (int(shell.clock.seconds < 3),), "Result": "success"}.get(words[-1])
+
+    write(shell.root, "usr/bin/qemu-system-x86_64", "")
+    shell.knows(seen())
+    assert shell.main(replace(shell.host, call=systemd), "rehearse") == 0
+    assert shell.err.startswith("0:00  rehearsing in a small virtual machine")

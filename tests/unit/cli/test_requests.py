@@ -138,13 +138,13 @@ def test_a_wrong_end_is_told_before_anything_is_done(shell: Shell) -> None:
 
 @pytest.mark.parametrize(
     ("until", "ends"),
-    [("", "until «trialboot release»"), ("2027-01-04T08:00:00Z", "until 2027-01-04T08:00:00Z")],
+    [("", ""), ("2027-01-04T08:00:00Z", "until 01-04 08:00 UTC: ")],
 )
 def test_a_hold_is_told_by_status(shell: Shell, until: str, ends: str) -> None:
     held = Hold(at="", why="holidays", until=until)
     shell.knows(state(trial(Phase.STEADY, running=GOOD, hold=held)))
     assert shell.run("status") == 0
-    assert f"held: no change is tried {ends}: holidays\n" in shell.out
+    assert f"  hold        {ends}holidays\n" in shell.out
 
 
 def test_who_lets_a_node_go_alone_reads_what_speaks_against_it(shell: Shell) -> None:

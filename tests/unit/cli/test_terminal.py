@@ -84,7 +84,7 @@ def test_only_a_user_is_told_of_sudo() -> None:
 
 
 LINES = ["no:", "  condemned: indented", "stranded: no way back", "note: fine"]
-RED = "\x1b[31mno\x1b[m:\n  condemned: indented\n\x1b[31mstranded\x1b[m: no way back\nnote: fine\n"
+RED = "\x1b[31mno\x1b[m:\n  condemned: indented\nstranded: no way back\nnote: fine\n"
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,8 @@
 """A verdict is told check by check, and a contract by the lines that its amendments name."""
 
 from tests.unit.core.verify.samples import contract
-from trialboot.cli.verdictreport import contract_lines, verdict_lines
+from tests.unit.report.shown import lines_of
+from trialboot.cli.verdictreport import contract_lines, verdict_screen
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.contract import Amendments
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
@@ -21,23 +22,22 @@ def test_each_check_is_told_with_its_answer_reasons_and_notes() -> None:
         checks=(ROLES, RULES, PODS),
         evidence=("module vxlan was loaded and is not",),
     )
-    assert verdict_lines(verdict) == [
-        "worse",
-        "  roles       FAIL",
-        "    - cil_x is missing",
-        "    note: new y",
-        "  rules       pass",
-        "  pods        not known",
-        "    - links: EPERM",
-        "  evidence: module vxlan was loaded and is not",
+    assert lines_of(verdict_screen(verdict, verbose=True)) == [
+        "WORSE: 1 of 3 checks failed",
+        "roles FAIL cil_x is missing",
+        "note: new y",
+        "pods open links: EPERM",
+        "rules pass",
+        "evidence module vxlan was loaded and is not",
     ]
+    assert "note: new y" not in lines_of(verdict_screen(verdict))
 
 
 def test_a_reason_that_is_no_checks_own_stands_on_top() -> None:
     verdict = Verdict(
         outcome=Outcome.UNSURE, reasons=("not the same long enough",), checks=(RULES,)
     )
-    assert verdict_lines(verdict)[:2] == ["unsure", "  - not the same long enough"]
+    assert lines_of(verdict_screen(verdict))[1] == "reason not the same long enough"
 
 
 def test_a_contract_is_told_line_by_line_with_what_the_operator_says_of_each() -> None:

@@ -5,13 +5,15 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import NOON, folder_host, write
+from tests.unit.report.shown import why
+from tests.unit.report.test_state import state
 from trialboot.cli.history import end_lines
 from trialboot.core.facts import Keepers
 from trialboot.core.trial.bootend import Ends
 from trialboot.core.trial.values import Trial
 from trialboot.nextboot.bootends import UPTIMES, record_ends
 from trialboot.readers.crashes import read_keepers
-from trialboot.report.crashes import crash_lines, crashes_of
+from trialboot.report.crashes import crashes_of
 from trialboot.writers import store
 
 PANIC = "Kernel panic - not syncing: Fatal exception"
@@ -67,9 +69,9 @@ def test_log_that_is_archived_again_is_one_panic_on_the_screens(tmp_path: Path) 
     for name in "bc":
         write(tmp_path, "/var/lib/systemd/pstore/dmesg-ramoops-0", LOG)
         ends = boot(tmp_path, name)
-    state = {"crashes": crashes_of(ends), "story": []}
     assert crashes_of(ends)["by_release"] == {"7.0": 1}
-    assert list(crash_lines(state)) == ["  last crash: a panic of 7.0, 2026-01-01", f"    {PANIC}"]
+    lines = why(state(Trial(), ends=ends))
+    assert lines[2:4] == ["last crash a panic of 7.0, 01-01 12:00 UTC", PANIC]
     assert end_lines(ends.ends, NOON)[1:] == [
         "Of the last 2 boots, 0 ended with a shutdown; the others:",
         "  01-01 12:00  a     7.0  panic",

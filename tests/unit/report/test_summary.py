@@ -9,7 +9,7 @@ from trialboot.core.packages.transaction import Condition, HalfDone
 from trialboot.core.trial.values import Hold, Trial
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
-from trialboot.report.advice import BAD, FINE, LOOK, level_of, short_line
+from trialboot.report.summary import BAD, FINE, LOOK, level_of, short_line
 
 SOUND = Verdict(outcome=Outcome.SOUND, reasons=("all passed",))
 UNSURE = Verdict(outcome=Outcome.UNSURE, reasons=("not known",))

@@ -750,7 +750,7 @@ def test_the_next_boot_is_told_as_recorded(
     name: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     host = STORIES[name](tmp_path)
-    code = cli.main(["next", "--now", "--exit-code"], host.host)
+    code = cli.main(["next", "--now", "--exit-code", "--verbose"], host.host)
     told = capsys.readouterr()
     assert not told.err
     said = told.out.replace(str(tmp_path), "")
@@ -779,14 +779,11 @@ def asks_for_a_reboot(host: Node) -> bool:
 
 def code_of(said: str) -> int:
     """Give what --exit-code must end with, by the first line."""
-    if said.startswith("What the next boot changes is not known"):
+    boots = said.splitlines()[0].partition(": the next boot is ")[2]
+    if boots == "not known":
         return 2
-    nothing = (
-        *("The next boot changes nothing.", "The next boot changes nothing that"),
-        # It runs in these stories:
-        *("The next boot stays on the known-good", "The next boot is to load the known-good"),
-    )
-    return 0 if said.startswith(nothing) else 1
+    # In these stories the known-good runs.
+    return 0 if boots.startswith("the same as this boot") or "the known-good" in boots else 1
 
 
 def test_every_recorded_text_has_its_story() -> None:

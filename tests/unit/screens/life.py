@@ -33,17 +33,20 @@ from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook, booted_of
 from trialboot.core.trial.requests import why_not
 from trialboot.core.trial.values import Decision, Policy, Trial
-from trialboot.core.verify.verdict import Verdict
+from trialboot.core.verify.judging import Sample
+from trialboot.core.verify.verdict import Check, Verdict
 from trialboot.core.words import Said
 from trialboot.daemon import performing
 from trialboot.daemon.history import Historian
 from trialboot.daemon.packageruns import PackageRuns
 from trialboot.daemon.requests import event_of
 from trialboot.host.door import Host
+from trialboot.nextboot.bootends import UPTIMES, record_ends
 from trialboot.report import statefile
 from trialboot.report.historyfile import read_last_sound_start
 from trialboot.report.state import View, state_of
-from trialboot.workers import pin, snapshot, take_turn
+from trialboot.verify.verification import Pending
+from trialboot.workers import pin, snapshot, take_turn, verify
 from trialboot.writers import store
 
 BEGIN: Final = datetime(2026, 12, 20, 22, 0, tzinfo=timezone.utc)
@@ -92,6 +95,10 @@ class Life(Node):
     going_down: bool = False
     stops_services: bool = False
     """Whether systemd is ending all services for a shutdown."""
+    starts_daemon: bool = False
+    """Whether systemd has a job that starts the daemon."""
+    probation_seconds: float = 0.0
+    verifying: bool = False
     trouble: tuple[str, ...] = ()
     packages: dict[str, str] = field(
         default_factory=lambda: {f"linux-image-{OLD}": OLD, "linux-image-amd64": OLD}
@@ -111,6 +118,8 @@ class Life(Node):
     def _run(self, argv: Sequence[str], **options: object) -> str:
         if argv[0] == "systemctl" and argv[-1] == "shutdown.target":
             return "4711\n" if self.stops_services and "--property=Job" in argv else "\n"
+        if argv[0] == "systemctl" and argv[-1] == "trialbootd.service" and argv[1] == "show":
+            return "4712\n" if self.starts_daemon else "\n"
         if argv[0] == "systemctl" and argv[1] in {"reset-failed", "start"}:
             return ""
         return self.grub(argv, **options)
@@ -170,7 +179,7 @@ class Life(Node):
     def running_release(self) -> str:
         return (self.root / "proc/version").read_text().split()[2]
 
-    def restart(self, *, panics: bool = False, picked: str = "") -> None:
+    def restart(self, *, panics: bool = False, picked: str = "", crashed: bool = False) -> None:
         """Start the machine: GRUB clears its one-shot, and loads what its files say.
 
         Or the first kernel panics, or somebody picks an entry of the menu by its id.
@@ -189,6 +198,8 @@ class Life(Node):
         self.write("/proc/uptime", "25.00 50.00\n")
         self.write("/run/trialboot/second-initrd-ran", "")
         self.going_down, self.outlook = False, None
+        if crashed:
+            record_ends(self.host, self.decision.trial)
         self._look()
 
     def go_down(self) -> None:
@@ -196,6 +207,15 @@ class Life(Node):
         if asked := self.asked():
             store.save(self.host, store.PERMISSION, asked)
             take_turn.work(self.host)
+
+    def crash(self, *lines: str) -> None:
+        """End this boot with a panic whose log the next boot finds."""
+        self.clock += 3600
+        self.write(f"{UPTIMES}/{self.boot}.up", self.running_release())
+        record_ends(self.host, self.decision.trial)
+        log = "".join(f"<0>[ {self.clock}] {line}\n" for line in lines)
+        self.write(f"/var/lib/systemd/pstore/dmesg-ramoops-{self.boots_so_far}", log)
+        self.restart(crashed=True)
 
     def _clear_one_shot(self) -> None:
         block = self.root / "boot/grub/grubenv"
@@ -303,7 +323,8 @@ class Life(Node):
         assert isinstance(seen, Outlook)
         self.outlook = seen
         at = seen.taken_at
-        self.happens(booted_of(seen))
+        ends = store.load_ends(self.host)
+        self.happens(replace(booted_of(seen), ends=ends.ends if ends else ()))
         if seen.damage:
             self.trouble = (f"known-good: it is not whole: {'; '.join(seen.damage)}",)
             self.happens(Damaged(at=at, why=seen.damage))
@@ -313,9 +334,16 @@ class Life(Node):
         self.journal = runs.journal
         self.publish()
 
+    def samples(self, seconds: float, checks: Sequence[Check]) -> None:
+        """Report a sample that brings no verdict yet, as the verify worker does."""
+        self.verifying = True
+        self.publish()
+        verify.report_progress(self.host, Pending(Sample(at=seconds, checks=tuple(checks)), 600.0))
+
     def judge(self, verdict: Verdict) -> None:
         """Pass a verdict on this boot, and look at the host once more as the daemon does."""
         self.clock += 80
+        self.verifying = False
         if self.decision.trial.judged is None:
             store.save(self.host, store.BOOT_DURATION, 104.0)
         self.happens(Judgement(boot=self.boot, at=self.host.moment(), verdict=verdict))
@@ -324,7 +352,7 @@ class Life(Node):
 
     def happens(self, event: Event) -> None:
         """Decide on an event, perform what follows, and write what people read."""
-        policy = Policy(armed=self.mode == "armed")
+        policy = Policy(armed=self.mode == "armed", probation_seconds=self.probation_seconds)
         try:
             self.decision = performing.advance(self.decision.trial, event, policy, self)
         except VaultError as error:
@@ -371,6 +399,9 @@ class Life(Node):
                     no_permission=no_permission,
                     armed=self.mode == "armed",
                 ),
+                verifying=self.verifying,
+                ends=store.load_ends(self.host),
+                probation_seconds=self.probation_seconds,
                 transactions=self.journal,
                 last_sound_start=read_last_sound_start(self.host, trial),
                 asked=asked,

@@ -1,7 +1,10 @@
 """Who reads a screen: somebody at a terminal, who need not be root."""
 
+import fcntl
 import io
 import os
+import struct
+import termios
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
@@ -14,6 +17,23 @@ class Terminal(io.StringIO):
 
     def isatty(self) -> bool:
         return True
+
+
+@contextmanager
+def terminal_of(columns: int) -> Iterator[Terminal]:
+    """Yield a terminal that reports this width."""
+    ours, theirs = os.openpty()
+
+    class Sized(Terminal):
+        def fileno(self) -> int:
+            return theirs
+
+    try:
+        fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("HHHH", 24, columns, 0, 0))
+        yield Sized()
+    finally:
+        os.close(ours)
+        os.close(theirs)
 
 
 @contextmanager

@@ -50,18 +50,21 @@ def said(node: Life, *command: str) -> str:
 def test_no_screen_promises_what_the_host_itself_would_boot(tmp_path: Path) -> None:
     node = frozen(tmp_path)
     why = f"{INSTEAD}; «grub-install» changes that"
-    assert said(node, "next") == f"What the next boot changes is not known: {why}.\n"
-    status = said(node, "status")
+    why = why.replace("«", "'").replace("»", "'")
+    assert said(node, "next").startswith(
+        f"UNKNOWN: the next boot is not known\n\n  reason  {why}\n"
+    )
+    status = said(node, "status", "--verbose")
     assert "kept, and the loader's default" not in status
-    assert f"next boot: what it changes is not known: {why}" in status
+    assert f"next boot not known {why}" in " ".join(status.split())
     doctor = said(node, "doctor")
-    assert f"blocks arming:\n  boot loader: {INSTEAD}\n      → grub-install\n" in doctor
+    assert f"  problem  boot loader: {INSTEAD}\n           → grub-install\n" in doctor
 
 
 def test_a_node_is_not_armed_and_is_told_what_to_do(tmp_path: Path) -> None:
     node = frozen(tmp_path, pinned=False)
     told = said(node, "arm")
-    assert "not armed: " in told
+    assert told.startswith("NOT ARMED: ")
     assert f"GRUB reads {ON_ESP}, which boots /vmlinuz-" in told
     assert "→ grub-install\n" in told
 

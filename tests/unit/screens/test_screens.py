@@ -5,6 +5,7 @@ file. `make renew` writes the texts anew: read the difference before it is commi
 """
 
 import io
+import json
 import re
 import shutil
 import tempfile
@@ -22,7 +23,7 @@ from tests.unit.core.verify.samples import contract
 from tests.unit.loaders.host_folder import UUID
 from tests.unit.scenarios.node import NEW, OLD
 from tests.unit.screens.life import Life, Load, life
-from tests.unit.screens.reader import Terminal, as_nobody
+from tests.unit.screens.reader import Terminal, as_nobody, terminal_of
 from tests.unit.screens.verdicts import (
     BARE,
     ILL_POD,
@@ -34,12 +35,14 @@ from tests.unit.screens.verdicts import (
 )
 from trialboot.cli import arming, configuration, fleet, history, may_reboot, standalone  # noqa: F401  nobody may not load them
 from trialboot.cli import commands as cli
-from trialboot.cli.terminal import print_lines
-from trialboot.cli.verdictreport import verdict_lines
+from trialboot.cli.terminal import print_screen
+from trialboot.cli.verdictreport import verdict_screen
 from trialboot.core.loaders.grub import format_environment
-from trialboot.core.trial.events import Held, Retried
+from trialboot.core.trial.events import Held, Recalled, Retried
+from trialboot.core.trial.values import MAX_MOMENTS
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import SAME_FAULT, Outcome, Phase, Said
+from trialboot.report import whyscreen  # noqa: F401  nobody may not load it
 from trialboot.writers import store
 
 HERE: Final = Path(__file__).parent
@@ -52,7 +55,13 @@ FOR_EVERYBODY: Final = tuple(
 """Commands that need no rights, though `doctor` sees more as root."""
 BEFORE_THE_UPDATE: Final = 1_765_000_000
 PROGRAMS: Final = "trialboot|systemctl|journalctl|dpkg|apt-get|apt-mark|dnf"
-START: Final = "to do: 'systemctl start trialbootd'; why: 'journalctl -u trialbootd'"
+NARROW: Final = 50
+HEIGHT: Final = 23
+"""The lines of a console, without that of the prompt."""
+PANIC: Final = (
+    "BUG: kernel NULL pointer dereference, address: 0000000000000008",
+    "Kernel panic - not syncing: Fatal exception in interrupt",
+)
 NO_ROUTES: Final = worse_by("no IPv4 route of protocol 17 is left, 2 before")
 CUT_OFF: Final = worse_by("the API server has not answered in this boot", elsewhere=True)
 
@@ -262,7 +271,7 @@ def armed_while_another_node_tries_it(root: Path) -> Life:
 def armed_after_it_failed_elsewhere(root: Path) -> Life:
     """Another kind of node has proven it, which is no proof for this one."""
     node = _in_fleet(root)
-    node.hears("worker-1", Said.WORSE, why="cilium-agent: the kernel refused its programs")
+    node.hears("worker-1", Said.WORSE, why="cilium-agent: the kernel refused a programs programs")
     node.hears("gpu-12", Said.SOUND, like="3f9c0b1d22ae")
     return node
 
@@ -270,6 +279,27 @@ def armed_after_it_failed_elsewhere(root: Path) -> Life:
 @story
 def trial(root: Path) -> Life:
     return _on_trial(root)
+
+
+@story
+def trial_while_the_cni_starts(root: Path) -> Life:
+    node = _on_trial(root)
+    node.samples(45.0, worse().checks)
+    return node
+
+
+@story
+def trial_that_is_failing(root: Path) -> Life:
+    node = _on_trial(root)
+    node.samples(134.0, worse().checks)
+    return node
+
+
+@story
+def trial_that_is_passing(root: Path) -> Life:
+    node = _on_trial(root)
+    node.samples(50.0, SOUND.checks)
+    return node
 
 
 @story
@@ -409,6 +439,64 @@ def armed_while_two_nodes_have_a_fault_from_elsewhere(root: Path) -> Life:
     return node
 
 
+@story
+def steady_after_a_failed_and_a_sound_trial(root: Path) -> Life:
+    node = recovered(root)
+    _rebuild_initrd(node)
+    node.restart()
+    node.judge(SOUND)
+    return node
+
+
+# --- after a blessing ---------------------------------------------------------------------------
+
+
+@story
+def steady_on_probation(root: Path) -> Life:
+    node = _on_trial(root)
+    node.probation_seconds = 3 * 86400.0
+    node.judge(SOUND)
+    node.observe_changes()
+    return node
+
+
+@story
+def steady_after_a_crash_on_probation(root: Path) -> Life:
+    node = steady_on_probation(root)
+    node.crash(*PANIC)
+    node.judge(SOUND)
+    return node
+
+
+@story
+def recovered_from_two_crashes_on_probation(root: Path) -> Life:
+    node = steady_after_a_crash_on_probation(root)
+    node.crash(*PANIC)
+    node.restart()
+    node.judge(SOUND)
+    return node
+
+
+@story
+def steady_and_recalled(root: Path) -> Life:
+    """The board withdraws the kernel that runs."""
+    node = steady_on_probation(root)
+    good = node.decision.trial.known_good
+    assert good
+    why = "it corrupts NFS writes"
+    node.happens(Recalled(at=node.host.moment(), fingerprint=good.fingerprint, why=why))
+    node.observe_changes()
+    return node
+
+
+@story
+def steady_after_the_reboot_of_a_recall(root: Path) -> Life:
+    node = steady_and_recalled(root)
+    node.restart()
+    node.judge(SOUND)
+    return node
+
+
 def _in_fleet(root: Path) -> Life:
     node = steady_with_a_known_good(root)
     node.join()
@@ -508,6 +596,20 @@ def daemon_never_ran(node: Life) -> str:
 
 
 @variant
+def daemon_is_about_to_start(node: Life) -> str:
+    """It is early in a boot."""
+    _kill_daemon(node)
+    shutil.rmtree(node.root / "run/trialboot")
+    node.starts_daemon = True
+    return "\n".join(run(node, command) for command in COMMANDS[:4])
+
+
+@variant
+def reader_wants_all_details(node: Life) -> str:
+    return "\n".join(run(node, f"{command} --verbose") for command in COMMANDS[:3])
+
+
+@variant
 def host_is_shutting_down(node: Life) -> str:
     """systemd has ended the daemon, and would not start it again."""
     _kill_daemon(node)
@@ -542,7 +644,7 @@ def on_a_calm_evening(node: Life) -> str:
     store.save(node.host, store.CONTRACTS, (contract(),))
     said = "\n".join(run(node, command) for command in ("contract", "config --check"))
     with redirect_stdout(Terminal()) as screen:
-        print_lines(verdict_lines(worse()))
+        print_screen(verdict_screen(worse()))
     return f"{said}\n$ trialboot verify\n{screen.getvalue()}"
 
 
@@ -560,10 +662,19 @@ def compare(name: str, said: str) -> None:
     recorded.compare(HERE / f"{name}.txt", said)
 
 
-def assert_fits(said: str) -> None:
+def narrow_screens_of(node: Life) -> str:
+    """Return status, next and why on a narrow terminal."""
+    parts = []
+    for command in COMMANDS[:3]:
+        with terminal_of(NARROW) as terminal:
+            parts.append(run(node, command, terminal))
+    return "\n".join(parts)
+
+
+def assert_fits(said: str, width: int = WIDTH) -> None:
     """Hold that nothing is wider than the terminal, but for a name that is longer."""
     for line in said.splitlines():
-        assert len(line) <= WIDTH or len(line.split()) == 1, line
+        assert len(line) <= width or len(line.split("  ")[-1].split()) == 1, line
         assert not re.search(rf"'(sudo )?({PROGRAMS})( [^']*)?$", line), (
             f"a command is broken: {line}"
         )
@@ -572,9 +683,13 @@ def assert_fits(said: str) -> None:
 @pytest.mark.parametrize("name", STORIES)
 def test_every_screen_is_true_and_as_recorded(name: str, root: Path) -> None:
     node = STORIES[name](root)
-    said = screens_of(node, COMMANDS)
-    compare(name, said)
+    said, narrow = screens_of(node, COMMANDS), narrow_screens_of(node)
+    compare(name, f"{said}\nAt {NARROW} columns:\n\n{narrow}")
     assert_fits(said)
+    assert_fits(narrow, NARROW)
+    for command in COMMANDS[:3]:
+        assert_reads_at_a_glance(run(node, command))
+    assert_word_fits_exit_code(node)
     for command in COMMANDS[:4]:
         assert_told_once(node.state(), run(node, command, io.StringIO()))
     node.go_down()
@@ -586,7 +701,10 @@ def test_every_screen_is_true_and_as_recorded(name: str, root: Path) -> None:
     old = screens_of(node, COMMANDS)
     assert_fits(old)
     # What goes on by itself goes on where the daemon runs.
-    assert set(re.findall(r"^to do: .*", old, re.MULTILINE)) == {START}
+    assert set(re.findall(r"^(?:Run|More): .*", old, re.MULTILINE)) == {
+        "Run: systemctl start trialbootd"
+    }
+    assert "do: nothing" not in old
     with as_nobody():
         assert_helps_a_user(screens_of(node, COMMANDS))
 
@@ -611,10 +729,29 @@ def test_what_grows_with_the_program_fits_a_terminal_too(root: Path) -> None:
             assert_helps_a_user(run(node, command))
 
 
+def assert_reads_at_a_glance(said: str) -> None:
+    """Hold that a screen fits a console, begins with a state word, and has one thing to type."""
+    _, *lines = said.splitlines()
+    assert len(lines) <= HEIGHT, said
+    assert re.match(r"[A-Z][A-Z ]+: ", lines[0]), said
+    assert sum(line.startswith(("Run:", "More:")) for line in lines) <= 1, said
+    assert "armed" not in re.sub(r"mode +armed|be armed|watchdog\s+is\s+armed", "", said), said
+
+
+def assert_word_fits_exit_code(node: Life) -> None:
+    """Hold that no screen calms a reader whom monitoring has woken."""
+    said = run(node, "status --exit-code")
+    word = said.splitlines()[1].partition(":")[0]
+    if word in {"NEEDS YOU", "ATTENTION"}:
+        assert re.search(r"^To do: (?!nothing)", said, re.MULTILINE), said
+    if "[ends with" in said:
+        assert word not in {"OK", "READY", "OBSERVING"}, said
+
+
 def assert_helps_a_user(said: str) -> None:
     """Hold that each command that only root can use is told with sudo."""
     assert_fits(said)
-    for words in re.findall(rf"'((?:sudo )?(?:{PROGRAMS}) [^']*)'", said):
+    for words in re.findall(rf"(?:'|\n(?:Run|More): )((?:sudo )?(?:{PROGRAMS}) [^'\n]*)", said):
         assert words.startswith(("sudo ", *FOR_EVERYBODY)), words
 
 
@@ -629,22 +766,16 @@ def assert_told_once(state: Mapping[str, Any], said: str) -> None:
         *state["next"]["damage"],
         *(reason for failed in state["condemned"] for reason in failed["reasons"]),
     }
-    lines = [line for line in said.splitlines() if not re.match(r"\d\d-\d\d \d\d:\d\dZ", line)]
+    lines = [line for line in said.splitlines() if not re.match(r" *\d\d-\d\d \d\d:", line)]
     for reason in reasons:
         assert "\n".join(lines).count(reason) <= 1, reason
 
 
 def assert_next_boot(node: Life) -> None:
     """Hold what `next` and `status` say of the next boot against what GRUB's files make of it."""
-    told = run(node, "next", io.StringIO()).splitlines()[1]
-    status = run(node, "status", io.StringIO())
-    (short,) = re.findall(
-        r"^next boot: (.*?)(?:; see the trouble below)?\.?$", status, re.MULTILINE
-    )
-    good = node.state()["known_good"]
-    name = f" {good['release']} ({good['fingerprint'][:12]})" if good else "no known-good"
-    told_short = told.replace("The next boot ", "").replace("What the next boot", "what it")
-    assert told_short.replace(name, "").startswith(short)
+    told = run(node, "next", io.StringIO()).splitlines()[1].partition(": the next boot is ")[2]
+    status = run(node, "status --verbose", io.StringIO())
+    assert f"\n  next boot   {told}" in status
     claims = [(found, holds) for form, holds in CLAIMS.items() if (found := re.match(form, told))]
     assert len(claims) == 1, told
     (found, holds) = claims[0]
@@ -659,36 +790,25 @@ def assert_no_loop(node: Life) -> None:
 
 
 def _is_known_good(node: Life, load: Load, found: re.Match[str]) -> bool:
-    stays = node.release_of(load) == node.running_release()
-    is_kept = load.kernel.startswith("/trialboot/")
-    return is_kept and node.release_of(load) == found[2] and stays == (found[1] == "stays on")
+    return load.kernel.startswith("/trialboot/") and node.release_of(load) == found[1]
 
 
 def _is_switched(node: Life, load: Load, found: re.Match[str]) -> bool:
-    is_kept = load.kernel.startswith("/trialboot/")
-    releases = (node.running_release(), node.release_of(load))
-    return not is_kept and releases == (found[1], found[2])
+    is_kept, is_trial = load.kernel.startswith("/trialboot/"), found[2] != "without"
+    return not is_kept and node.release_of(load) == found[1] and load.once == is_trial
 
 
 CLAIMS: Final[Mapping[str, Callable[[Life, Load, re.Match[str]], bool]]] = {
-    r"The next boot (stays on|goes back to) the known-good (\S+) ": _is_known_good,
-    r"The next boot switches the kernel (\S+) → ([^ ;]+)[ .;]": _is_switched,
-    r"The next boot changes nothing\.": lambda node, load, _: (
+    r"(\S+), the known-good$": _is_known_good,
+    r"(\S+), (once, as|without) a trial$": _is_switched,
+    r"the same as this boot": lambda node, load, _: (
         node.release_of(load) == node.running_release()
     ),
-    r"What the next boot changes is not known: ": lambda node, _, __: (
-        node.decision.trial.running is None
-    ),
-    r"The next boot stays on the kept boot set: ": lambda _, load, __: load.kernel.startswith(
-        "/trialboot/"
-    ),
-    r"The next boot loads «(.*)» once: ": lambda _, load, found: (
-        load.once and load.title == found[1]
-    ),
-    r"The next boot is to load the known-good \S+ \(\w+\), but (\S+) is gone": (
-        lambda node, load, found: (
-            found[1] == f"/boot{load.kernel}" and not (node.root / found[1][1:]).exists()
-        )
+    r"not known$": lambda node, _, __: node.decision.trial.running is None,
+    r"the kept boot set$": lambda _, load, __: load.kernel.startswith("/trialboot/"),
+    r"(.*), once$": lambda _, load, found: load.once and load.title == found[1],
+    r"\S+, the known-good, which is damaged$": lambda node, load, _: (
+        not (node.root / f"boot{load.kernel}").exists()
     ),
 }
 """What the first line of `next` can claim, and whether GRUB's files make it true."""
@@ -715,7 +835,14 @@ def test_a_look_without_the_daemon_knows_the_fleets_answer_too(root: Path) -> No
 def test_no_screen_blames_a_kernel_whose_fault_may_be_shared(make: Story, root: Path) -> None:
     node = make(root)
     said = " ".join(screens_of(node, (*COMMANDS, "status --short")).split())
-    for blame in ("apt-mark", "apt-get remove", "has failed", f"failed: {NEW}:", "did not work"):
+    for blame in (
+        "apt-mark",
+        "apt-get remove",
+        "has failed",
+        f"{NEW} failed",
+        "FAILED",
+        "did not work",
+    ):
         assert blame not in said
 
 
@@ -737,22 +864,37 @@ def test_why_names_only_the_packages_since_the_last_sound_boot(root: Path) -> No
 
 def test_why_shows_no_reason_of_an_old_failure_under_a_later_trial(root: Path) -> None:
     node = recovered(root)
-    assert "reason:" in run(node, "why")
+    assert "the kernel refused a program" in run(node, "why")
+    assert json.loads(run(node, "why --json").partition("\n")[2])["failure"]["release"] == NEW
+    commands = ("why", "why --verbose", "status")
     _rebuild_initrd(node)
-    armed_again = run(node, "why")
+    later = [run(node, command) for command in commands]
     node.restart()
-    on_trial = run(node, "why")
+    later += [run(node, command) for command in commands]
     node.judge(SOUND)
-    for said in (armed_again, on_trial, run(node, "why")):
-        assert "armed: " in said
-        assert "testcni" not in said
-        assert "reason:" not in said
+    later += [run(node, command) for command in commands]
+    for said in later:
+        assert not re.search("testcni|refused|cause|came with", said), said
+    assert json.loads(run(node, "why --json").partition("\n")[2])["failure"] is None
 
 
-def test_why_names_the_trial_of_a_reason_under_a_later_moment(root: Path) -> None:
+def test_why_keeps_the_cause_under_many_later_moments(root: Path) -> None:
     node = recovered(root)
-    node.happens(Held(at=node.host.moment(), why="until Monday"))
-    assert f"in the trial of {NEW}: the kernel refused it" in run(node, "why", io.StringIO())
+    for _ in range(MAX_MOMENTS):
+        node.happens(Held(at=node.host.moment(), why="until Monday"))
+    said = run(node, "why", io.StringIO())
+    assert re.search(
+        rf"{NEW} failed at .*\n\n  cause +the kernel refused a program", said, re.MULTILINE
+    )
+
+
+def test_verify_without_rights_answers_at_once(root: Path) -> None:
+    node = steady_with_a_known_good(root)
+    store.save(node.host, store.CONTRACTS, (contract(),))
+    with as_nobody():
+        said = run(node, "verify")
+    assert said.startswith("$ trialboot verify\nUNSURE\n")
+    assert said.endswith("'sudo trialboot verify'\n[ends with 2]\n")
 
 
 def test_every_recorded_text_has_its_story() -> None:

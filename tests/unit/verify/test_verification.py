@@ -369,7 +369,7 @@ class Watched:
 
     root: Path
     clock: float = 1000.0
-    said: list[str] = field(default_factory=list)
+    said: list[verification.Pending] = field(default_factory=list)
     years: Iterator[int] = field(default_factory=lambda: cycle((2026, 1970, 2099, 2001)))
     while_asleep: Callable[[], None] = lambda: None
 
@@ -451,7 +451,7 @@ def watching(root: Path, flow: Callable[[Watched], T], commands: str = HEALTHY) 
 @pytest.mark.host
 def test_a_healthy_node_is_sound_once_it_has_stayed_the_same(tmp_path: Path) -> None:
     def flow(watched: Watched) -> tuple[Judgement, float, list[str]]:
-        return watched.judge(), watched.clock, watched.said
+        return watched.judge(), watched.clock, [*map(str, watched.said)]
 
     found, clock, said = watching(tmp_path, flow)
     assert found.verdict.outcome is Outcome.SOUND
@@ -491,7 +491,7 @@ def test_a_node_that_settles_late_is_waited_for(tmp_path: Path) -> None:
                 sh(HEALTHY)
 
         watched.while_asleep = grow
-        return watched.judge(), watched.clock, watched.said
+        return watched.judge(), watched.clock, [*map(str, watched.said)]
 
     found, clock, said = watching(tmp_path, flow, "")
     assert found.verdict.outcome is Outcome.SOUND

@@ -165,7 +165,7 @@ def _seen_at_rest(trial: Trial, event: Seen, wanted: Choice, good: BootSet) -> D
         return _refuse(trial, event.at, wanted)
     if once := _foreign_one_shot(trial, event):
         # Arm nothing now: the first snapshot after that boot arms the change.
-        why = f"{_describe_foreign(once)}; the change is armed after that"
+        why = f"{_describe_foreign(once)}; the change is tried after that"
         return _refuse(trial, event.at, replace(wanted, obstacles=(why,)), head="not armed yet")
     return _arm(replace(trial, story=()), event.at, wanted, good)
 

@@ -92,7 +92,7 @@ def _sound_at_rest(trial: Trial, event: Judgement) -> Decision:
         trial = replace(trial, known_good=running.boot_set, pinned=True, previous=None)
         story = f"{running.boot_set.release} has proven itself and is the known-good"
         trial = with_story(trial, event.at, story)
-    words = f"{running.boot_set.release if running else 'this boot'} has proven its network"
+    words = f"{running.boot_set.release if running else 'this boot'} has passed its checks"
     reason = "BootProven"
     if trial.next_unknown:
         reason, held = "NextBootUnknown", "it is kept" if trial.pinned else "nothing is armed"
@@ -122,7 +122,7 @@ def _judged_trial(trial: Trial, event: Judgement, policy: Policy) -> Decision:
         case Outcome.UNSURE:
             reason = first_reason(event.verdict)
             words = f"not proven and not refuted: {reason}"
-            tell = tell_cluster(trial, event.at, "TrialUnsure", words)
+            tell = tell_cluster(trial, event.at, "TrialUnsure", _with_release(trial, words))
             trial = with_story(trial, event.at, f"unsure: {reason}")
             return Decision(trial=trial, todo=(tell,))
 
@@ -187,7 +187,14 @@ def condemn(
         )
         trial = with_failure(trial, failed)
     trial = with_story(replace(trial, phase=Phase.CONDEMNED), at, f"failed: {why}")
-    return Decision(trial=trial, todo=(ForgetOnce(), tell_cluster(trial, at, "TrialFailed", why)))
+    tell = tell_cluster(trial, at, "TrialFailed", _with_release(trial, why))
+    return Decision(trial=trial, todo=(ForgetOnce(), tell))
+
+
+def _with_release(trial: Trial, why: str) -> str:
+    """Return why a trial ended, with the kernel that was tried, for an Event."""
+    release = trial.candidate.boot_set.release if trial.candidate else ""
+    return why if why.startswith(release) else f"trial of {release}: {why}"
 
 
 def _judged_known_good(trial: Trial, event: Judgement) -> Decision:
@@ -197,7 +204,7 @@ def _judged_known_good(trial: Trial, event: Judgement) -> Decision:
         return Decision(trial=trial)
     match event.verdict.outcome:
         case Outcome.SOUND:
-            return recovered(trial, event.at, running.boot_set, "has proven its network")
+            return recovered(trial, event.at, running.boot_set, "has passed its checks")
         case Outcome.WORSE if trial.phase is Phase.CONDEMNED:
             return _compared(trial, event)
         case Outcome.WORSE | Outcome.UNSURE:
@@ -219,7 +226,8 @@ def _compared(trial: Trial, event: Judgement) -> Decision:
         return strand(trial, event.at, why)
     why = f"{why}; its cause may lie outside this node, which is not kept cordoned"
     trial = with_story(replace(trial, phase=Phase.RECOVERED), event.at, f"recovered: {why}")
-    return Decision(trial=trial, todo=(tell_cluster(trial, event.at, "FaultElsewhere", why),))
+    tell = tell_cluster(trial, event.at, "FaultElsewhere", _with_release(trial, why))
+    return Decision(trial=trial, todo=(tell,))
 
 
 def recovered(trial: Trial, at: Timestamp, good: BootSet, why: str) -> Decision:
@@ -227,7 +235,7 @@ def recovered(trial: Trial, at: Timestamp, good: BootSet, why: str) -> Decision:
     trial = replace(trial, phase=Phase.RECOVERED)
     trial = with_story(trial, at, f"recovered: {good.release} {why}")
     unproven = "; the change is not proven" if last_failure_is_shared(trial) else ""
-    words = f"back on {good.release}{unproven}: {last_failure(trial)}"
+    words = f"back on {good.release}{unproven}: {_with_release(trial, last_failure(trial))}"
     return Decision(trial=trial, todo=(tell_cluster(trial, at, "Recovered", words),))
 
 
@@ -238,7 +246,7 @@ def strand(trial: Trial, at: Timestamp, why: str) -> Decision:
     repairing this node.
     """
     trial = with_story(replace(trial, phase=Phase.STRANDED), at, f"stranded: {why}")
-    tell = tell_cluster(trial, at, "Stranded", why)
+    tell = tell_cluster(trial, at, "Stranded", _with_release(trial, why))
     return Decision(trial=trial, todo=(ForgetOnce(spent=True), tell))
 
 

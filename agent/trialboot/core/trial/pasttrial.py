@@ -15,7 +15,7 @@ class PastTrial:
     before: PastBoot | None = None
     """The last known boot before it."""
     after: tuple[PastBoot, ...] = ()
-    """The boots after a failure, up to the one that has proven its network."""
+    """The boots after a failure, up to the one that has passed its checks."""
 
     @property
     def boots(self) -> tuple[PastBoot, ...]:
@@ -113,7 +113,7 @@ def _failure(trial: PastTrial, node: str) -> str:
     if last and last.end is End.STRANDED:
         return f"{head}, and {back} fails too: the node needs a human"
     if last and last.end is End.RECOVERED:
-        return f"{head}, and the node went back by itself to {back}, which has proven its network"
+        return f"{head}, and the node went back by itself to {back}, which has passed its checks"
     # Without a boot id, a later boot reported that this one never came up.
     goes = "goes" if boot.boot and last is None else "went"
     return f"{head}, and the node {goes} back to {back}"

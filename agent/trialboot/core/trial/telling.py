@@ -147,7 +147,7 @@ def _worse(before: Trial, after: Trial) -> _Told:
         return None
     if is_cut_off(after) or (before.judged and before.judged.outcome is Outcome.WORSE):
         return None
-    return f"the network is worse than it was: {first_reason(verdict)}", verdict.reasons
+    return f"the node is worse than it was: {first_reason(verdict)}", verdict.reasons
 
 
 def _resolved(before: Known, after: Known) -> _Told:
@@ -155,7 +155,7 @@ def _resolved(before: Known, after: Known) -> _Told:
     if not before.alarmed or not _is_well(after):
         return None
     whole = f", and {_known_good(after.trial)} is intact" if after.trial.pinned else ""
-    return f"all is well again: the network is sound{whole}", ()
+    return f"all is well again: the node is sound{whole}", ()
 
 
 def _is_well(known: Known) -> bool:

@@ -39,7 +39,7 @@ SAME = "the known-good had the same fault"
 @pytest.mark.parametrize(
     ("candidate", "known_good", "phase", "control", "reason", "message"),
     [
-        (CUT_OFF, SOUND, Phase.RECOVERED, None, "Recovered", "back on 6.1-good: verdict worse"),
+        (CUT_OFF, SOUND, Phase.RECOVERED, None, "Recovered", "back on 6.1-good: trial of"),
         (CUT_OFF, CUT_OFF, Phase.RECOVERED, Control.ELSEWHERE, "FaultElsewhere", SAME),
         (NO_CARD, NO_CARD, Phase.STRANDED, Control.NODE, "Stranded", f"{SAME}: no card"),
         (NO_DNS, NO_CARD_AND_DNS, Phase.STRANDED, Control.NODE, "Stranded", SAME),
@@ -86,7 +86,7 @@ def test_verdicts_without_checks_are_compared_by_their_reasons() -> None:
 def test_a_failure_without_a_fault_is_not_shared(failure: tuple[Step, ...]) -> None:
     node = play(*ON_TRIAL, *failure, replace(UNSURE, outcome=Outcome.WORSE))
     assert node.trial.condemned[-1].control is None
-    assert node.desired.message == "the known-good fails too: unread"
+    assert node.desired.message == "trial of 6.1-new: the known-good fails too: unread"
 
 
 @pytest.mark.parametrize(
@@ -102,7 +102,9 @@ def test_a_later_sound_verdict_does_not_blame_the_change(
 
 def test_repaired_node_reports_the_change_as_unproven() -> None:
     message = play(*BROKEN_ON_BOTH, SOUND).desired.message
-    assert message == f"back on 6.1-good; the change is not proven: {SAME}: no card"
+    assert (
+        message == f"back on 6.1-good; the change is not proven: trial of 6.1-new: {SAME}: no card"
+    )
 
 
 @pytest.mark.parametrize("story", [CUT_OFF_ON_BOTH, BROKEN_ON_BOTH])

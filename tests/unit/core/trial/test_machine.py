@@ -614,11 +614,11 @@ def test_a_trial_without_a_known_good_is_condemned_and_not_left() -> None:
 def test_what_somebody_boots_once_is_waited_for_and_the_change_is_armed_after_it() -> None:
     waiting = step(STEADY, seen(NEW, OTHER), ARMED)
     words = "somebody has set «other» to boot once"
-    assert last_line(waiting) == f"not armed yet: 6.1-new: {words}; the change is armed after that"
+    assert last_line(waiting) == f"not armed yet: 6.1-new: {words}; the change is tried after that"
     refused = waiting.trial.refused
     assert refused
     assert (refused.release, refused.objections) == ("6.1-new", ())
-    assert refused.obstacles == (f"{words}; the change is armed after that",)
+    assert refused.obstacles == (f"{words}; the change is tried after that",)
     assert step(waiting.trial, seen(NEW, OTHER), ARMED) == Decision(trial=waiting.trial)
     there = step(waiting.trial, booted(OTHER), ARMED).trial
     assert (there.phase, there.running) == (Phase.STEADY, OTHER)
@@ -897,19 +897,22 @@ def test_the_node_object_says_what_happened(
 
 MESSAGES = {
     "first boot of 6.1-new": Case(WAITING, booted(NEW), "TrialRunning"),
-    "not proven and not refuted: because unsure": Case(TRYING, judged(UNSURE), "TrialUnsure"),
-    "back on 6.1-good: bad": Case(BACK, judged(SOUND), "Recovered"),
-    "back on 6.1-good: the trial ended": Case(
+    "trial of 6.1-new: not proven and not refuted: because unsure": Case(
+        TRYING, judged(UNSURE), "TrialUnsure"
+    ),
+    "trial of 6.1-new: verdict worse: because worse": Case(TRYING, judged(WORSE), "TrialFailed"),
+    "back on 6.1-good: trial of 6.1-new: bad": Case(BACK, judged(SOUND), "Recovered"),
+    "back on 6.1-good: trial of 6.1-new: the trial ended": Case(
         replace(BACK, condemned=()), judged(SOUND), "Recovered"
     ),
     "no change to blame, so no reboot: because worse": Case(STEADY, judged(WORSE), "NetworkWorse"),
-    "this boot has proven its network": Case(
+    "this boot has passed its checks": Case(
         replace(FRESH, running=None), judged(SOUND), "BootProven"
     ),
     f"could not be kept, so nothing was pinned: {UNKEPT.why}": Case(BLESSED, UNKEPT, "BootUnkept"),
-    "the rollback did not stick: 6.1-new runs, not the known-good; no further reboot will be "
-    "made": Case(LEAVING, booted(NEW), "Stranded"),
-    "6.1-good has proven its network; what this host itself boots next is not known, so it is "
+    "trial of 6.1-new: the rollback did not stick: 6.1-new runs, not the known-good; no further "
+    "reboot will be made": Case(LEAVING, booted(NEW), "Stranded"),
+    "6.1-good has passed its checks; what this host itself boots next is not known, so it is "
     "kept: no permission": Case(HELD, judged(SOUND), "NextBootUnknown"),
 }
 

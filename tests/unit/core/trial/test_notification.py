@@ -78,7 +78,7 @@ TOLD = {
     f"6.1-other is the known-good again, because {DAMAGED}": Case(
         replace(LEAVING, previous=OTHER.boot_set), UNKEPT, "known-good-damaged"
     ),
-    f"the network is worse than it was: {WHY}": Case(STEADY, judged(WORSE), "network-worse"),
+    f"the node is worse than it was: {WHY}": Case(STEADY, judged(WORSE), "network-worse"),
     "6.1-good is the known-good now": Case(FRESH, judged(SOUND), "blessed"),
     "6.1-other is the known-good now": Case(
         replace(STEADY, running=OTHER), Blessed(at=AT, boot=HERE, why="seen"), "blessed"
@@ -179,10 +179,10 @@ def test_the_end_of_what_was_bad_is_told_once_all_is_well():
     assert tell_all(well, worse, damaged, well, well) == [*bad, "resolved"]
     assert tell_all(well, worse, rebooted, well) == [*bad, "resolved"]
     (told,) = notifications(replace(well, alarmed=True), well, AT)
-    assert told.text == "all is well again: the network is sound, and 6.1-good is intact"
+    assert told.text == "all is well again: the node is sound, and 6.1-good is intact"
     unpinned = replace(well, trial=replace(well.trial, pinned=False))
     (told,) = notifications(replace(well, alarmed=True), unpinned, AT)
-    assert told.text == "all is well again: the network is sound"
+    assert told.text == "all is well again: the node is sound"
 
 
 def test_what_has_an_event_for_its_end_needs_no_other():

@@ -31,7 +31,7 @@ def failed(name: str = "b", **other: object) -> PastBoot:
 
 WENT_BACK = (
     "The trial of 6.1-new on n failed, and the node went back by itself to 6.1-good, "
-    "which has proven its network."
+    "which has passed its checks."
 )
 GOES_BACK = "The trial of 6.1-new on n failed, and the node goes back to 6.1-good."
 SENTENCES = {

@@ -1,0 +1,114 @@
+"""Parses the command line, with grouped help, examples, and suggestions for typing mistakes."""
+
+import argparse
+import sys
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, Final, NoReturn
+
+from trialboot import __version__
+from trialboot.cli.arguments import Option
+from trialboot.core.plaintext import visible
+from trialboot.core.regex import regex
+from trialboot.host.output import write
+from trialboot.report.layout import Block, Table, Tone, Toned, render, style_of
+
+_DEFAULT: Final = "status"
+_OWN_OPTIONS: Final = ("-h", "--help", "--version")
+_OPTION: Final = regex(r"--[a-z-]+")
+_USAGE: Final = "trialboot [COMMAND] [OPTION]..."
+_ABOUT: Final = "Automatic rollback for kernel, firmware and boot updates."
+
+
+class Subcommand:
+    """A command as `--help` shows it, and the function that carries it out.
+
+    The function is called with the host, and with each argument and option by name. Only its own
+    module is imported, so that the other commands cost no time.
+    """
+
+    def __init__(
+        self, function: str, text: str, example: str, *options: Option, names: str = ""
+    ) -> None:
+        self.function = function
+        self.names = (names or function.partition(".")[2].replace("_", "-")).split()
+        """Its name, by default that of its function, followed by older aliases."""
+        self.text = text
+        """What it does. The list of all commands shows it up to the first semicolon."""
+        self.example = example
+        self.options = options
+
+
+Groups = Mapping[str, Sequence[Subcommand]]
+
+
+class _Parser(argparse.ArgumentParser):
+    """A parser whose help and errors go out as all other text does."""
+
+    example = ""
+    groups: Groups | None = None
+
+    def _print_message(self, message: str, file: Any = None) -> None:
+        write(file or sys.stderr, visible(message, kept="\n"))
+
+    def format_help(self) -> str:
+        """Return the help of one command with its example, or the list of all commands."""
+        if self.groups is None:
+            return f"{super().format_help()}\nexample:\n  {self.example}\n"
+        blocks: list[Block] = [f"usage: {_USAGE}", "", _ABOUT]
+        width = max(len(each.names[0]) for group in self.groups.values() for each in group)
+        for title, group in self.groups.items():
+            rows = [(one.names[0].ljust(width), one.text.partition(";")[0]) for one in group]
+            blocks += ["", Toned(Tone.STRONG, f"{title}:"), Table(rows)]
+        blocks += ["", "«trialboot COMMAND --help» shows options and an example."]
+        blocks += ["«trialboot --version» shows the version."]
+        style = style_of(sys.stdout)._replace(color=False)
+        return "".join(f"{line}\n" for line in render(blocks, style))
+
+
+def build_parser(groups: Groups, word: str) -> tuple[_Parser, Mapping[str, _Parser]]:
+    """Return the parser of the command `word`, or of all commands if there is no such one."""
+    parser = _Parser(prog="trialboot", usage=_USAGE)
+    parser.groups = groups
+    parser.add_argument("--version", action="version", version=f"trialboot {__version__}")
+    adding = parser.add_subparsers(required=True, metavar="COMMAND", prog="trialboot")
+    commands = [command for group in groups.values() for command in group]
+    for command in [each for each in commands if each.names[0] == word] or commands:
+        name, *aliases = command.names
+        one = adding.add_parser(name, aliases=aliases, description=command.text)
+        one.example = command.example
+        one.set_defaults(function=command.function)
+        for add in command.options:
+            add(one)
+    return parser, adding.choices
+
+
+def parse(groups: Groups, words: Sequence[str]) -> dict[str, Any]:
+    """Return the function and the options of a command line. Exits with 2 if it is wrong."""
+    words = _with_command(words)
+    parser, commands = build_parser(groups, words[0])
+    if words[0] not in commands and not words[0].startswith("-"):
+        _refuse(parser, "no such command:", words[0], [*commands, "help", "version"])
+    options, unknown = parser.parse_known_args(words)
+    if unknown:
+        one = commands.get(words[0], parser)
+        _refuse(one, "unrecognized arguments:", unknown[0], _OPTION.findall(one.format_usage()))
+    return vars(options)
+
+
+def _with_command(words: Sequence[str]) -> list[str]:
+    """Return the words with the default command, and with `help` and `version` as options."""
+    first, *others = words or [_DEFAULT]
+    if first == "help":
+        return [*others[:1], "--help"]
+    if first == "version":
+        return ["--version"]
+    is_own = any(option.startswith(first) for option in _OWN_OPTIONS)  # they can be abbreviated
+    return [_DEFAULT, *words] if first.startswith("-") and not is_own else [first, *others]
+
+
+def _refuse(parser: _Parser, what: str, word: str, known: Iterable[str]) -> NoReturn:
+    from difflib import get_close_matches  # noqa: PLC0415  rarely needed
+
+    similar = " or ".join(f"'{each}'" for each in get_close_matches(word, [*known], 2, 0.7))
+    hint = f"Did you mean {similar}?" if similar else f"See '{parser.prog} --help'."
+    parser.error(f"{what} {word}\n{hint}")

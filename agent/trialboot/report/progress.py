@@ -1,0 +1,57 @@
+"""Shares the progress of this boot's verification, from its worker to `trialboot status`."""
+
+import json
+from collections.abc import Mapping
+from typing import Any, Final, NamedTuple
+
+from trialboot.core.errors import HostError
+from trialboot.core.places import RUN
+from trialboot.core.plaintext import as_json
+from trialboot.core.timestamp import seconds_since
+from trialboot.host.door import Host
+from trialboot.host.files import write_durably
+
+FILE: Final = f"{RUN}/verifying"
+_STARTING_SECONDS: Final = 120.0
+
+
+class Progress(NamedTuple):
+    """The latest sample of a verification that has no verdict yet."""
+
+    seconds: float
+    deadline: float
+    checks: Mapping[str, tuple[str, str]]
+    """The answer and the first reason of each check that has something to examine."""
+
+    @property
+    def left(self) -> float:
+        """The seconds until the deadline."""
+        return max(0.0, self.deadline - self.seconds)
+
+    @property
+    def is_early(self) -> bool:
+        """Whether a failing check means little, because on any boot the CNI needs time."""
+        return self.seconds < _STARTING_SECONDS
+
+
+def write_progress(host: Host, progress: Progress) -> None:
+    """Write the progress. All users may read it."""
+    text = as_json({"at": host.moment(), **progress._asdict()})
+    write_durably(host.path(FILE), f"{text}\n".encode(), mode=0o644)
+
+
+def delete_progress(host: Host) -> None:
+    """Delete the progress, so that the next verification does not begin with it."""
+    host.path(FILE).unlink(missing_ok=True)
+
+
+def read_progress(host: Host, state: Mapping[str, Any]) -> Progress | None:
+    """Return the progress, with the time as of now; None if no verification has reported any."""
+    if not state.get("verifying"):  # not in older states
+        return None
+    try:
+        found = json.loads(host.read_text(FILE))
+    except (HostError, ValueError):  # an older version wrote a sentence
+        return None
+    age = max(0.0, seconds_since(found["at"], host.moment()))
+    return Progress(found["seconds"] + age, found["deadline"], found["checks"])

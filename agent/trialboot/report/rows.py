@@ -1,0 +1,138 @@
+"""Builds the names, times and rows that several screens show in the same way."""
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any, Final, TypeAlias
+
+from trialboot.core.regex import regex
+from trialboot.core.words import Outcome, Phase
+from trialboot.report.following import is_same, waits_for_contract, waits_for_one_shot
+from trialboot.report.layout import Cell, Toned, bad, brief, faint, good, warning
+
+Row: TypeAlias = tuple[Cell, ...]
+ANSWERS: Final[Mapping[str, Toned]] = {
+    "fail": bad("FAIL"),
+    "no_verdict": warning("open"),
+    "pass": good("pass"),
+}
+"""The word for each answer of a check, the worst first."""
+_REFUSAL: Final = regex(r"^the kernel refused |^load test: .* refuse[sd]")
+"""Matches the reasons that quote the kernel. They explain the others."""
+_STATISTICS: Final = regex(r" \| processed \d+ insns \(limit \d+\)(?: [a-z_]+ \d+)*")
+"""The last line of the eBPF verifier's log, which says nothing about a refusal."""
+AT_REST: Final = frozenset({Phase.STEADY, Phase.ARMED, Phase.RECOVERED})
+_AFTER_FAILURE: Final = frozenset({Phase.CONDEMNED, Phase.RECOVERED, Phase.STRANDED})
+_FAILED: Final = ("failed: ", "condemned: ")
+"""The prefix of the moment of a failure, and that of older releases."""
+_TURNING_POINTS: Final = ("armed: ", "trial: ", "blessed: ", *_FAILED)
+"""The prefixes of the moments that begin or end a trial."""
+
+
+def name_of(state: Mapping[str, Any], boot_set: Mapping[str, Any] | None) -> str:
+    """Return the release of a boot set, marked if the known-good is another one of that name."""
+    if not boot_set:
+        return "an unknown boot set"
+    known_good, release = state["known_good"], str(boot_set["release"])
+    is_twin = known_good and known_good["release"] == release and not is_same(known_good, boot_set)
+    return f"the changed {release}" if is_twin else release
+
+
+def when(at: str) -> str:
+    """Format a record's timestamp in UTC, without the year and the seconds."""
+    return f"{at[5:10]} {at[11:16]}"
+
+
+def minutes(seconds: float) -> str:
+    """Format a duration as minutes and seconds."""
+    return f"{int(seconds) // 60}:{int(seconds) % 60:02}"
+
+
+def labeled(label: Cell, values: Iterable[Cell]) -> Iterator[Row]:
+    """Yield a row for each value; only the first has the label."""
+    for place, value in enumerate(values):
+        yield ("" if place else label, value)
+
+
+def first_of(values: Sequence[Cell], most: int, *, verbose: bool, lines: int = 2) -> list[Cell]:
+    """Return the first values, cut after some lines, and a count of the rest; or all, whole."""
+    if verbose:
+        return [*values]
+    left = len(values) - most
+    more = [faint(f"… and {left} more (--verbose)")] if left > 0 else []
+    return [*(brief(value, lines) for value in values[:most]), *more]
+
+
+def causes_first(reasons: Iterable[str]) -> list[str]:
+    """Return the reasons of a verdict, with the kernel's own refusals first."""
+    ranked = sorted(reasons, key=lambda reason: not _REFUSAL.match(reason))
+    # In front, «it» no longer follows the unit that it refers to.
+    return [
+        _STATISTICS.sub("", why).replace("refused it: ", "refused a program: ") for why in ranked
+    ]
+
+
+def last_turn(state: Mapping[str, Any]) -> Mapping[str, str] | None:
+    """Return the last moment that began or ended a trial; None if the story has none."""
+    moments = reversed(state["story"])
+    return next((each for each in moments if each["text"].startswith(_TURNING_POINTS)), None)
+
+
+def last_failure(state: Mapping[str, Any]) -> Mapping[str, Any] | None:
+    """Return the failed boot set if the last trial is the one that failed, or it was recalled."""
+    if not state["condemned"]:
+        return None
+    failed: Mapping[str, Any] = state["condemned"][-1]
+    turn = last_turn(state)
+    if failed.get("recalled"):  # not in older states
+        is_last = any(moment["text"] == failed["why"] for moment in state["story"])
+        return failed if is_last and (not turn or turn["at"] <= failed["at"]) else None
+    if turn:
+        return failed if turn["text"].startswith(_FAILED) else None
+    return failed if state["phase"] in _AFTER_FAILURE else None
+
+
+def cause_of(failed: Mapping[str, Any]) -> list[str]:
+    """Return why a boot set failed: the cause first, then the other findings."""
+    release, why = f"{failed['release']} ", failed["why"]
+    own = f"it {why.removeprefix(release)}" if why.startswith(release) else why
+    return causes_first(failed.get("reasons", ())) or [own]
+
+
+def findings_of(verdict: Mapping[str, Any] | None) -> list[str]:
+    """Return what speaks against a boot, the cause first; empty if it is sound or not judged."""
+    if not verdict or verdict["outcome"] == Outcome.SOUND:
+        return []
+    return causes_first([*verdict["reasons"], *verdict["evidence"]])
+
+
+def refusal_rows(state: Mapping[str, Any], *, verbose: bool, lines: int = 3) -> Iterator[Row]:
+    """Yield why a change is not tried, unless it only waits."""
+    refused = state["refused"]
+    if refused and not waits_for_contract(state) and not waits_for_one_shot(state):
+        reasons = [*refused["obstacles"], *refused["objections"]]
+        label = "not tried" if state["pinned"] else "pre-check"
+        yield from labeled(label, first_of(reasons, 3, verbose=verbose, lines=lines))
+
+
+def probation_rows(state: Mapping[str, Any]) -> Iterator[Row]:
+    """Yield until when the known-good is on probation, and what has happened in it."""
+    if not (probation := state.get("probation")):  # not in older states
+        return
+    until = f"until {when(probation['until'])} UTC"
+    crashes, others = probation["crashes"], probation["abrupt_ends"] - probation["crashes"]
+    counts = [
+        f"{crashes} crash{'es' * (crashes > 1)}" if crashes else "",
+        f"{others} unexplained reset{'s' * (others > 1)}" if others else "",
+    ]
+    if so_far := ", ".join(filter(None, counts)):
+        yield "probation", warning(so_far, f"; {until}")
+    else:
+        yield "probation", f"{until}; no crash so far"
+
+
+def cordon_of(cluster: Mapping[str, Any]) -> Cell:
+    """Return who has cordoned the node, or that nobody has."""
+    if cluster["foreign_cordon"]:
+        whose = cluster.get("whose_cordon") or "cordoned by somebody else; left alone"
+        word, blank, rest = whose.partition(" ")
+        return warning(word, blank + rest)
+    return warning("cordoned", " by trialboot") if cluster["cordoned"] else "not cordoned"

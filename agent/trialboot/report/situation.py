@@ -1,0 +1,340 @@
+"""Decides the first and the last line of a screen: how this node is, and what to do.
+
+Both come from one `Situation`, so that the state word and the advice cannot disagree.
+"""
+
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, Final, NamedTuple
+
+from trialboot.core.fleet.reservation import IN_VAIN
+from trialboot.core.protection import FIRST_REBOOT
+from trialboot.core.words import Answer, Control, Outcome, Phase, Said
+from trialboot.report.blame import last_control
+from trialboot.report.following import (
+    is_same,
+    tells_after_reboot,
+    waits_for_contract,
+    waits_for_fleet,
+    waits_for_one_shot,
+)
+from trialboot.report.layout import Block, Command, Headline, Tone, Toned, good
+from trialboot.report.progress import Progress
+from trialboot.report.rows import AT_REST, minutes, name_of
+from trialboot.report.summary import has_crashed, is_worse
+
+OK, READY, OBSERVING = "OK", "READY", "OBSERVING"
+WAITING, HELD, ON_TRIAL, RECOVERED = "WAITING", "HELD", "ON TRIAL", "RECOVERED"
+FAILING, ROLLING_BACK = "FAILING", "ROLLING BACK"
+ATTENTION: Final = "ATTENTION"
+"""The node serves and has its way back, but something does not go on without a person."""
+NEEDS_YOU: Final = "NEEDS YOU"
+"""The node or its way back is broken, or it stays cordoned, until a person acts."""
+_TONES: Final = {
+    **dict.fromkeys((OK, READY, OBSERVING), Tone.GOOD),
+    **dict.fromkeys((WAITING, HELD, ON_TRIAL, RECOVERED, ATTENTION), Tone.WARNING),
+    **dict.fromkeys((FAILING, ROLLING_BACK, NEEDS_YOU), Tone.BAD),
+}
+
+NOTHING: Final = "nothing"
+"""The first word of the advice if no person is needed."""
+WHY: Final = "trialboot why"
+WATCH: Final = "trialboot status --watch"
+_NEXT, _FLEET, _RETRY = "trialboot next", "trialboot fleet", "trialboot retry"
+_VERIFY, _BLESS = "trialboot verify", "trialboot bless REASON"
+_ROLL_BACK: Final = "trialboot roll-back REASON"
+_REBOOT_IN_TURN: Final = "trialboot may-reboot && systemctl reboot"
+_SHOWING: Final = frozenset({WHY, WATCH, _NEXT, _FLEET, _VERIFY})
+"""The commands that only show more."""
+
+
+class Situation(NamedTuple):
+    """A state word with its meaning here, the advice, and at most one command to type."""
+
+    word: str
+    text: str
+    todo: str = ""
+    command: str = ""
+
+    @property
+    def headline(self) -> Headline:
+        """The first line of a screen."""
+        return Headline(_TONES[self.word], self.word, self.text)
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether the reader has nothing to do."""
+        return not self.todo or self.todo.startswith(NOTHING)
+
+    def advice(self, screen: str) -> Iterator[Block]:
+        """Yield the last lines of the command `screen`, which never refers to itself."""
+        if self.todo.startswith(NOTHING):
+            yield good("Nothing to do", self.todo.removeprefix(NOTHING))
+        elif self.todo:
+            yield Toned(Tone.STRONG, "To do", f": {self.todo}")
+        if self.command and self.command != screen:
+            yield Command(self.command, "More:" if self.command in _SHOWING else "Run:")
+
+
+def situation_of(state: Mapping[str, Any], progress: Progress | None = None) -> Situation:
+    """Return the most urgent thing that is true of this node."""
+    is_at_rest = state["phase"] in AT_REST
+    found = next(_at_rest(state)) if is_at_rest else _in_trial(state, progress)
+    for row in state.get("half_installed", ()):  # not in older states
+        text = "packages are half installed" if is_at_rest else found.text
+        todo = "finish the package run, and do not reboot before that"
+        return Situation(NEEDS_YOU, text, todo, row["command"])
+    if state["trouble"] and found.is_idle:
+        word = ATTENTION if is_at_rest else found.word
+        todo = "clear up the trouble, if it does not pass by itself"
+        return Situation(word, found.text, todo, "journalctl -u trialbootd")
+    return found
+
+
+# --- from the trial's boot to the end of a rollback ----------------------------------------------
+
+
+def _in_trial(state: Mapping[str, Any], progress: Progress | None) -> Situation:
+    if state["mode"] == "observe":
+        return Situation(WAITING, "the boot loader is being given back to this host")
+    if state["phase"] == Phase.TRIAL:
+        return _unsure(state) if state["verdict"] else _on_trial(state, progress)
+    return _condemned(state) if state["phase"] == Phase.CONDEMNED else _stranded(state)
+
+
+def _on_trial(state: Mapping[str, Any], progress: Progress | None) -> Situation:
+    new = name_of(state, state["candidate"])
+    todo = f"{NOTHING}: a trial that fails rolls back by itself"
+    if not progress:
+        return Situation(ON_TRIAL, f"{new} is being checked", todo, WATCH)
+    when = f"within {minutes(progress.left)}" if progress.left else "soon"
+    answers = {answer for answer, _ in progress.checks.values()}
+    if answers == {"pass"}:
+        return Situation(ON_TRIAL, f"{new} passes all checks so far", todo, WATCH)
+    if "fail" in answers and not progress.is_early:
+        return Situation(FAILING, f"{new} rolls back {when}, unless it recovers", todo, WATCH)
+    return Situation(ON_TRIAL, f"{new} gets its verdict {when}", todo, WATCH)
+
+
+def _unsure(state: Mapping[str, Any]) -> Situation:
+    return Situation(
+        NEEDS_YOU,
+        f"the trial of {name_of(state, state['candidate'])} is undecided, and does not roll back",
+        "clear up the reasons: the node stays cordoned and is checked again. Or decide now: "
+        f"keep it with «{_BLESS}», or roll back",
+        _ROLL_BACK,
+    )
+
+
+def _condemned(state: Mapping[str, Any]) -> Situation:
+    back, ended = name_of(state, state["known_good"]), _ended(state)
+    if not state["known_good"]:
+        return Situation(NEEDS_YOU, f"{ended}, and there is no known-good", "repair this boot")
+    if not is_same(state["known_good"], state["running"]):
+        todo = f"{NOTHING}: this node reboots by itself"
+        return Situation(ROLLING_BACK, f"{ended}; {back} boots next", todo, WHY)
+    if not state["verdict"]:
+        todo = f"{NOTHING}: the node is uncordoned when its checks pass"
+        return Situation(WAITING, f"{ended}; back on {back}, which is being checked", todo, WATCH)
+    return Situation(
+        NEEDS_YOU,
+        f"back on {back}, but its checks are undecided",
+        "clear up the reasons: the node stays cordoned and is checked again. Or accept this boot",
+        _BLESS,
+    )
+
+
+def _ended(state: Mapping[str, Any]) -> str:
+    """Return how the last trial ended, without blaming a change that may be innocent."""
+    new = name_of(state, state["condemned"][-1] if state["condemned"] else state["candidate"])
+    return f"{new} is in doubt" if last_control(state) == Control.DOUBTED else f"{new} failed"
+
+
+def _stranded(state: Mapping[str, Any]) -> Situation:
+    if last_control(state) == Control.NODE:
+        return Situation(
+            NEEDS_YOU,
+            "the known-good has the same fault; the node stays cordoned",
+            f"look for the cause on this node{_or_packages(state)}; a device may need a power "
+            "cycle. Passing checks uncordon the node",
+            WHY,
+        )
+    if is_worse(state) and is_same(state["known_good"], state["running"]):
+        text = "the known-good fails too; the node stays cordoned"
+        return Situation(NEEDS_YOU, text, "repair this boot. Passing checks uncordon it", WHY)
+    text = "no proven boot set is left; the node stays cordoned"
+    return Situation(NEEDS_YOU, text, f"look at this node by hand, then «{_RETRY}»", WHY)
+
+
+def _or_packages(state: Mapping[str, Any]) -> str:
+    others = state.get("other_packages")  # not in older states
+    return ", or in the other packages" if others and others["count"] != 0 else ""
+
+
+# --- at rest -------------------------------------------------------------------------------------
+
+
+def _at_rest(state: Mapping[str, Any]) -> Iterator[Situation]:
+    """Yield what is true of a node outside a trial, the most urgent first; never nothing."""
+    yield from _broken(state)
+    if state["mode"] == "observe" and state["pinned"]:
+        yield Situation(WAITING, "the boot loader is being given back to this host")
+    yield from _on_probation(state)
+    if state["refused"]:
+        yield _refused(state)
+    if state["verdict"] and state["verdict"]["outcome"] == Outcome.UNSURE:
+        text = "the checks cannot tell whether this boot is sound"
+        yield Situation(ATTENTION, text, "clear up the reasons; it is checked again", _VERIFY)
+    yield _BY_PHASE[Phase(state["phase"])](state)
+
+
+def _broken(state: Mapping[str, Any]) -> Iterator[Situation]:
+    if state["report_only"]:
+        todo = "look at the record that was set aside, then start afresh"
+        yield Situation(NEEDS_YOU, "trialboot only reports, and tries nothing", todo, _RETRY)
+    if (state["next"] or {}).get("damage"):
+        todo = "install the known-good's packages again, unless trialboot repairs it soon"
+        yield Situation(NEEDS_YOU, "the known-good is damaged", todo)
+    if not is_worse(state):
+        return
+    text = "this node is worse than on its last sound boot"
+    if state.get("drill") and state["drill"]["cut_off"]:
+        yield Situation(ROLLING_BACK, state["drill"]["text"], f"{NOTHING}: it reboots by itself")
+    elif state["phase"] == Phase.RECOVERED and last_control(state) == Control.ELSEWHERE:
+        text = "the known-good has the same fault, which may lie outside this node"
+        todo = f"look for the cause in the cluster{_or_packages(state)}, then «{_RETRY}»"
+        yield Situation(NEEDS_YOU, text, todo, WHY)
+    elif state["phase"] == Phase.ARMED:
+        todo = "repair it before the reboot, or the change may be blamed"
+        yield Situation(NEEDS_YOU, text, todo, _VERIFY)
+    else:
+        yield Situation(NEEDS_YOU, text, "repair it; there is no change to roll back", _VERIFY)
+
+
+def _on_probation(state: Mapping[str, Any]) -> Iterator[Situation]:
+    back = name_of(state, state["known_good"])
+    if state.get("wants_reboot") and state["phase"] != Phase.ARMED:  # not in older states
+        todo = f"reboot into {back}, unless a reboot daemon does that"
+        yield Situation(ATTENTION, state["wants_reboot"], todo, _REBOOT_IN_TURN)
+    if has_crashed(state) and state["phase"] == Phase.STEADY:
+        todo = f"roll back if the change caused it. If not, run «{_RETRY}»"
+        yield Situation(ATTENTION, f"{back} has crashed on probation", todo, _ROLL_BACK)
+
+
+def _refused(state: Mapping[str, Any]) -> Situation:
+    new = name_of(state, state["refused"])
+    if waits_for_one_shot(state):
+        return Situation(WAITING, f"{new} is tried after somebody's one-shot", NOTHING, _NEXT)
+    if waits_for_contract(state):
+        return Situation(WAITING, f"{new} is tried once there is a contract", NOTHING, _NEXT)
+    if state["refused"]["obstacles"]:
+        return Situation(
+            ATTENTION,
+            f"this host cannot try {new}",
+            "remove what keeps it from being tried",
+            _NEXT,
+        )
+    text = f"{new} failed a pre-check"
+    if not state["pinned"]:
+        todo = "install what is missing before the next reboot"
+        return Situation(NEEDS_YOU, f"{text}, and nothing holds it back", todo, _NEXT)
+    if is_same(state["running"], state["refused"]):
+        todo = "reboot into the known-good, or keep what runs now"
+        return Situation(ATTENTION, f"{text}, and was booted by hand", todo, _BLESS)
+    todo = "install what is missing; «trialboot allow» tries the change without it"
+    return Situation(ATTENTION, f"{text}, and is not tried", todo, _NEXT)
+
+
+def _steady(state: Mapping[str, Any]) -> Situation:
+    if hold := state.get("hold"):  # not in older states
+        end = "the hold ends by itself" if hold["until"] else "«trialboot release» ends the hold"
+        return Situation(HELD, "no change is tried", f"{NOTHING}: {end}")
+    if drill := state.get("drill"):  # not in older states
+        return Situation(WAITING, f"a drill is under way: {drill['text']}")
+    if tells_after_reboot(state):
+        return Situation(ATTENTION, "what runs now is not known", FIRST_REBOOT)
+    if state["next"] and state["next"]["changes"] is None:
+        todo = "repair what cannot be read"
+        return Situation(ATTENTION, "what the next boot changes is not known", todo, _NEXT)
+    return _calm(state)
+
+
+def _calm(state: Mapping[str, Any]) -> Situation:
+    running = name_of(state, state["running"]) if state["running"] else "this boot"
+    if not state["verdict"]:
+        return Situation(WAITING, f"{running} is being checked", command=WATCH)
+    if state["mode"] == "observe":
+        text = f"{running} is sound; updates boot without a trial"
+        return Situation(OBSERVING, text, "see whether this host can be armed", "trialboot doctor")
+    if not state["pinned"]:
+        return Situation(WAITING, f"{running} is sound, but no known-good is kept yet")
+    return Situation(OK, f"{running} is sound")
+
+
+def _recovered(state: Mapping[str, Any]) -> Situation:
+    back, control = name_of(state, state["known_good"]), last_control(state)
+    if control in {Control.OVER, Control.NODE, Control.ELSEWHERE}:
+        text = f"{name_of(state, state['condemned'][-1])} is neither proven nor to blame"
+        when = "the fault is over, so" if control == Control.OVER else "once the cause is known,"
+        fleet = "; other nodes wait for that" if state.get("fleet") else ""
+        return Situation(ATTENTION, text, f"{when} try the change again{fleet}", _RETRY)
+    brought = state.get("brought") or {}  # older states lack it, or its advice
+    todo, command = brought.get("advice", "update or remove what failed"), WHY
+    if f"«{brought.get('undo')}»" in todo:
+        todo, command = todo.replace(f"«{brought['undo']}»", "this command"), brought["undo"]
+    return Situation(RECOVERED, f"{_ended(state)}; back on {back}", todo, command)
+
+
+def _armed(state: Mapping[str, Any]) -> Situation:
+    new = name_of(state, state["candidate"])
+    if waits_for_fleet(state):
+        return _for_fleet(state["fleet"] or {}, new)
+    for why in state["may_reboot"]["reasons"]:
+        return Situation(WAITING, f"{new} is to be tried", f"no reboot yet: {why}")
+    fleet = state.get("fleet") or {}
+    must_reserve = fleet.get("must_reserve") and not fleet["reserved_at"]
+    return Situation(
+        READY,
+        f"the next reboot tries {new}",
+        "reboot when it suits you; a trial that fails rolls back by itself",
+        _REBOOT_IN_TURN if must_reserve else "systemctl reboot",
+    )
+
+
+def _for_fleet(fleet: Mapping[str, Any], new: str) -> Situation:
+    entries, text = fleet.get("entries", ()), f"{new} waits, and the rollout has stopped"
+    failures = [e for e in entries if e["says"] in {Said.WORSE, Said.REFUSED}]
+    match fleet.get("answer"):
+        case Answer.WAIT if todo := _for_stalled_rollout(fleet):
+            return Situation(ATTENTION, text, todo, _FLEET)
+        case Answer.FAILED if failures and all(e.get("shared") for e in failures):
+            todo = f"repair {failures[0]['node']}, then run «{_RETRY}» there"
+            return Situation(ATTENTION, text, todo, _FLEET)
+        case Answer.FAILED:
+            todo = "wait for a newer update, or remove this one"
+            return Situation(ATTENTION, f"{new} failed on another node", todo, _FLEET)
+        case Answer.AWAY:
+            text = f"{new} waits, because the fleet is not reached"
+            return Situation(ATTENTION, text, "find out why", "trialboot doctor")
+        case _:
+            todo = f"{NOTHING}: a later reboot tries it"
+            return Situation(WAITING, f"{new} waits for this node's turn", todo, _FLEET)
+
+
+def _for_stalled_rollout(fleet: Mapping[str, Any]) -> str:
+    """Return advice if waiting alone does not help; otherwise empty."""
+    for entry in fleet["entries"]:
+        if entry.get("silent"):  # not in older states
+            return f"look at {entry['node']}: it has been silent since its soak began"
+        if entry.get("soaking") and entry["why"]:
+            return f"see what the soak of {entry['node']} waits for"
+    if fleet["why"] == IN_VAIN:
+        return "remove the cause, then «trialboot go-alone REASON» and reboot"
+    shared = [entry["node"] for entry in fleet["entries"] if entry.get("shared")]
+    return f"run «{WHY}» on {shared[0]}: its known-good has a fault too" if shared[1:] else ""
+
+
+_BY_PHASE: Final[Mapping[Phase, Callable[[Mapping[str, Any]], Situation]]] = {
+    Phase.STEADY: _steady,
+    Phase.ARMED: _armed,
+    Phase.RECOVERED: _recovered,
+}

@@ -1,0 +1,60 @@
+"""Tests the help, the default command, and the answers to typing mistakes."""
+
+import shlex
+from pathlib import Path
+
+import pytest
+
+from tests.unit import recorded
+from tests.unit.cli.shell import Shell
+from trialboot import __version__
+from trialboot.cli.commands import COMMANDS, GROUPS
+from trialboot.cli.parser import Subcommand, parse
+
+
+def exit_code_of(shell: Shell, *words: str) -> object:
+    with pytest.raises(SystemExit) as left:
+        shell.run(*words)
+    return left.value.code
+
+
+@pytest.mark.parametrize("words", [[], ["--json"], ["--short", "--exit-code"], ["--verbose"]])
+def test_default_command_is_status(words: list[str]) -> None:
+    assert parse(GROUPS, words) == parse(GROUPS, ["status", *words])
+
+
+@pytest.mark.parametrize("word", ["--help", "-h", "help"])
+def test_help_lists_the_commands_in_groups(shell: Shell, word: str) -> None:
+    assert exit_code_of(shell, word) == 0
+    recorded.compare(Path(__file__).with_name("help.txt"), shell.out)
+    assert max(map(len, shell.out.splitlines())) <= 80
+
+
+@pytest.mark.parametrize("command", COMMANDS, ids=lambda command: command.names[0])
+def test_help_of_a_command_has_an_example_that_parses(shell: Shell, command: Subcommand) -> None:
+    assert exit_code_of(shell, "help", command.names[0]) == 0
+    assert shell.out.startswith(f"usage: trialboot {command.names[0]} ")
+    assert shell.out.endswith(f"\nexample:\n  {command.example}\n")
+    calls = [shlex.split(part) for part in command.example.replace("|", "&&").split("&&")]
+    used = [parse(GROUPS, words[1:])["function"] for words in calls if words[0] == "trialboot"]
+    assert command.function in used
+
+
+def test_version_is_a_command_too(shell: Shell) -> None:
+    assert exit_code_of(shell, "version") == 0
+    assert shell.out == f"trialboot {__version__}\n"
+
+
+@pytest.mark.parametrize(
+    ("words", "hint"),
+    [
+        (["rollback", "why"], "Did you mean 'roll-back'?"),
+        (["stauts"], "Did you mean 'status'?"),
+        (["status", "--jsno"], "Did you mean '--json'?"),
+        (["explode"], "See 'trialboot --help'."),
+        (["why", "now"], "See 'trialboot why --help'."),
+    ],
+)
+def test_mistake_gets_a_hint_and_runs_nothing(shell: Shell, words: list[str], hint: str) -> None:
+    assert exit_code_of(shell, *words) == 2
+    assert (shell.out, shell.calls, shell.err.splitlines()[-1]) == ("", [], hint)

@@ -1,0 +1,91 @@
+"""Tests `status --watch`, and the progress of commands that take minutes."""
+
+from contextlib import redirect_stderr, redirect_stdout
+from io import StringIO
+
+import pytest
+
+from tests.unit.cli.shell import Shell
+from tests.unit.report.test_state import NEW, PROVEN, state, trial
+from tests.unit.screens.reader import Terminal
+from trialboot.cli import commands
+from trialboot.cli.terminal import progress_line
+from trialboot.core.words import Phase
+from trialboot.report.progress import FILE, Progress, write_progress
+
+ON_TRIAL = state(trial(Phase.TRIAL, running=NEW, candidate=NEW), verifying=True)
+BLESSED = state(trial(Phase.STEADY, running=NEW, known_good=NEW.boot_set, judged=PROVEN))
+
+
+@pytest.fixture
+def node(shell: Shell) -> Shell:
+    """Return a node whose trial ends after three seconds."""
+    shell.knows(ON_TRIAL)
+    write_progress(shell.host, Progress(134, 600, {"links": ("fail", "eth0 is down")}))
+    shell.becomes = [ON_TRIAL, ON_TRIAL, BLESSED]
+    return shell
+
+
+def test_terminal_is_redrawn_until_the_verdict(
+    node: Shell, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("TERM", "xterm")
+    monkeypatch.setenv("NO_COLOR", "1")
+    with redirect_stdout(Terminal()) as screen:
+        assert commands.main(["status", "--watch"], node.host) == 0
+    first, *frames = screen.getvalue().split("\x1b[H\x1b[J")
+    assert [first, *(frame.partition(",")[0].partition("\n")[0] for frame in frames)] == [
+        "",
+        "FAILING: 6.1-new rolls back within 7:46",
+        "FAILING: 6.1-new rolls back within 7:45",
+        "FAILING: 6.1-new rolls back within 7:44",
+        "OK: 6.1-new is sound",
+    ]
+    assert "--watch" not in screen.getvalue()
+
+
+def test_pipe_gets_no_screen_for_a_tick_of_the_clock(node: Shell) -> None:
+    assert node.run("status", "--watch") == 0
+    assert (node.out.count("FAILING: "), node.out.count("OK: ")) == (1, 1)
+    assert "\x1b" not in node.out
+
+
+def test_short_form_prints_only_the_end(node: Shell) -> None:
+    assert node.run("status", "--watch", "--short", "--exit-code") == 0
+    assert node.out == "steady: 6.1-new, sound\n"
+
+
+def test_watch_waits_for_the_first_state_file(shell: Shell) -> None:
+    shell.becomes = [BLESSED]
+    assert shell.run("status", "--watch") == 0
+    assert shell.out.startswith("WAITING: trialbootd is starting\n\nOK: ")
+
+
+def test_watch_does_not_wait_for_a_dead_daemon(node: Shell) -> None:
+    (node.root / "sys/fs/cgroup/system.slice").mkdir(parents=True)
+    assert node.run("status", "--watch", "--exit-code") == 3
+    assert node.out.startswith("NEEDS YOU: trialbootd does not run")
+    assert "FAILING" not in node.out
+
+
+def test_progress_of_an_older_version_is_ignored(node: Shell) -> None:
+    node.write(FILE, "70 s of 600 s: passing, settling\n")
+    assert node.run("status") == 0
+    assert node.out.startswith("ON TRIAL: 6.1-new is being checked\n")
+
+
+@pytest.mark.parametrize(
+    ("stream", "shown"),
+    [
+        (Terminal(), "\r\x1b[K0:01  a\r\x1b[K0:02  a\r\x1b[K0:03  b\\x1b\r\x1b[K"),
+        (StringIO(), "0:01  a\n0:03  b\\x1b\n"),
+    ],
+)
+def test_progress_is_one_line_on_a_terminal_and_each_change_elsewhere(
+    monkeypatch: pytest.MonkeyPatch, stream: StringIO, shown: str
+) -> None:
+    monkeypatch.setenv("TERM", "xterm")
+    with redirect_stderr(stream), progress_line() as show:
+        for clock, text in (("0:01", "a"), ("0:02", "a"), ("0:03", "b\x1b")):
+            show(clock, text)
+    assert stream.getvalue() == shown

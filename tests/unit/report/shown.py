@@ -1,0 +1,29 @@
+"""Returns the screens of a state as lines, with one space between the columns."""
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from trialboot.report.layout import Block, Style, render
+from trialboot.report.nextscreen import next_screen
+from trialboot.report.progress import Progress
+from trialboot.report.statusscreen import status_screen
+from trialboot.report.whyscreen import why_screen
+
+
+def lines_of(blocks: Iterable[Block]) -> list[str]:
+    """Return the lines that a pipe gets, without the blank ones."""
+    return [" ".join(line.split()) for line in render(blocks, Style()) if line]
+
+
+def status(
+    state: Mapping[str, Any], progress: Progress | None = None, *, verbose: bool = False
+) -> list[str]:
+    return lines_of(status_screen(state, progress, verbose=verbose).blocks())
+
+
+def following(state: Mapping[str, Any], *, verbose: bool = False) -> list[str]:
+    return lines_of(next_screen(state, verbose=verbose).blocks())
+
+
+def why(state: Mapping[str, Any], *, verbose: bool = False) -> list[str]:
+    return lines_of(why_screen(state, verbose=verbose).blocks())

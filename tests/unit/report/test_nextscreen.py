@@ -1,0 +1,206 @@
+"""Tests single rows of `trialboot next`. Whole screens are in tests/unit/screens and scenarios."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.report.shown import following, status
+from tests.unit.report.test_state import (
+    GOOD,
+    NEW,
+    REFUSED,
+    SENTENCE,
+    UNTIL,
+    WAITING,
+    change,
+    condemned,
+    outlook,
+    state,
+    trial,
+)
+from trialboot.core.facts import Unknown
+from trialboot.core.nextboot.change import Change
+from trialboot.core.protection import Protection
+from trialboot.core.trial.values import Trial
+from trialboot.core.words import Area, Level, Phase, Risk
+
+KERNEL = "kernel 6.1-good → 6.1-new"
+KNOWN_GOOD = "the next boot is 6.1-good, the known-good"
+
+
+def diff(*rows: Change, verbose: bool = False) -> list[str]:
+    """Return the rows below the headline, on a host that pins nothing."""
+    found = state(trial(Phase.TRIAL, pinned=False), outlook=outlook(*rows))
+    return following(found, verbose=verbose)[1:]
+
+
+def test_next_boot_is_unknown_before_the_first_snapshot() -> None:
+    assert following(state(Trial(), outlook=None)) == [
+        "UNKNOWN: the next boot is not known",
+        "reason trialbootd has not looked yet",
+    ]
+
+
+def test_failed_pre_check_holds_nothing_back_without_a_pin() -> None:
+    lines = following(state(trial(Phase.STEADY, refused=REFUSED, pinned=False)))
+    assert lines[:2] == [
+        "NO TRIAL: the next boot is 6.1-new, without a trial",
+        "pre-check ice is missing",
+    ]
+    assert lines[-1] == "To do: install what is missing before the next reboot"
+
+
+def test_retried_change_is_marked_in_next_and_status() -> None:
+    found = state(trial(Phase.ARMED, candidate=NEW, forgiven=condemned()))
+    row = "retry it has failed here before: verdict worse: eBPF a is missing"
+    assert row in following(found)
+    assert row in status(found)
+
+
+def test_trial_that_is_no_longer_wanted_goes_back() -> None:
+    calm = outlook(changes=(), sentence="The next boot changes nothing.", wanted=GOOD)
+    found = state(trial(Phase.TRIAL, running=NEW, candidate=NEW), outlook=calm)
+    assert following(found) == [f"GOES BACK: {KNOWN_GOOD}"]
+    assert found["next"]["boots_another"] is True
+
+
+@pytest.mark.parametrize(
+    ("subject", "after", "boots"),
+    [
+        ("one-shot", "«Debian 12»", "Debian 12, once"),
+        ("UEFI BootNext", "Windows", "Windows, once"),
+        ("kexec", "a kernel is staged", "perhaps another kernel"),
+    ],
+)
+def test_override_of_the_default_is_the_headline(subject: str, after: str, boots: str) -> None:
+    rows = (
+        change(Area.LOADER, subject, "none", after, Risk.DANGER),
+        change(Area.KERNEL, "release", "6.1-good", "6.1-new"),
+    )
+    found = state(trial(Phase.RECOVERED, condemned=condemned()), outlook=outlook(*rows))
+    lines = following(found)
+    assert lines[0] == f"OVERRIDDEN: the next boot is {boots}"
+    assert lines[2:4] == ["These changes are held back:", KERNEL]
+    assert f"next boot {boots}" in status(found)
+
+
+def test_broken_loader_is_shown_although_the_held_back_boot_set_runs() -> None:
+    row = change(Area.LOADER, "grubx64.efi", "whole", "cut short", Risk.DANGER)
+    found = state(trial(Phase.RECOVERED, running=NEW, condemned=condemned()), outlook=outlook(row))
+    lines = following(found)
+    assert lines[0] == f"DANGER: {KNOWN_GOOD}"
+    assert "loader DANGER grubx64.efi: cut short" in lines
+    assert "These changes are held back:" not in lines
+
+
+def test_harmless_changes_are_only_counted() -> None:
+    rows = [
+        change(Area.MODULES, "ice", "loaded", "missing", Risk.DANGER, "drives eth0"),
+        change(Area.KERNEL, "release", "6.1-good", "6.1-new"),
+        change(Area.MODULES, "crc32c_intel", "loaded", "is crc32 now", Risk.NOTICE),
+        change(Area.MODULES, "coretemp", "loaded", "is intel_coretemp now"),
+        change(Area.FIRMWARE, "nic.bin", "0" * 12, "f" * 12, why="this host uses it"),
+        change(Area.FIRMWARE, "x.bin", "absent", "new", Risk.NOTICE),
+        change(Area.FIRMWARE, "35000 more", "", "", Risk.NOTICE, "not listed"),
+    ]
+    assert diff(*rows) == [
+        KERNEL,
+        "modules DANGER ice: missing (drives eth0)",
+        "2 renamed (--verbose)",
+        "firmware nic.bin: changed (this host uses it)",
+        "35001 not used by this host (--verbose)",
+    ]
+    assert {"crc32c_intel: is crc32 now", "x.bin: new"} < {*diff(*rows, verbose=True)}
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "lines"),
+    [
+        ("root=a ro", "root=a ro panic=10", ["cmdline + panic=10"]),
+        ('ro "x=a b"', 'rw "x=a c"', ["cmdline - ro", '- "x=a b"', "+ rw", '+ "x=a c"']),
+        ("a=1 a=2", "a=2 a=1", ["cmdline a=1 a=2 → a=2 a=1"]),
+    ],
+)
+def test_command_line_is_a_diff_of_words(before: str, after: str, lines: list[str]) -> None:
+    assert diff(change(Area.COMMAND_LINE, "command line", before, after)) == lines
+
+
+@pytest.mark.parametrize(
+    ("alias", "name"),
+    [
+        ("pci:v00008086d00001592sv00008086sd00000002bc02sc00i00", "PCI 8086:1592"),
+        ("usb:v1D6Bp0002d0606dc09dsc00dp01ic09isc00ip00in00", "USB 1d6b:0002"),
+        ("acpi:PNP0A08:PNP0A03:", "acpi:PNP0A08:PNP0A03:"),
+    ],
+)
+def test_devices_are_named_as_lspci_does(alias: str, name: str) -> None:
+    row = change(Area.DRIVERS, alias, "ice", "no driver")
+    assert diff(row) == [f"drivers {name}: ice → no driver"]
+
+
+def test_long_list_is_cut_unless_verbose() -> None:
+    rows = [change(Area.FIRMWARE, f"file-{n:02}", "a", "b") for n in range(13)]
+    assert diff(*rows)[4:] == ["file-04: a → b", "… and 8 more (--verbose)"]
+    assert len(diff(*rows, verbose=True)) == 13
+
+
+def test_unknown_parts_and_reports_of_others_are_listed() -> None:
+    seen = outlook(
+        changes=Unknown("no menu"),
+        sentence="It is not known.",
+        running=Unknown("no entry"),
+        wanted=Unknown("no menu"),
+        not_seen=("drivers: no libkmod",),
+        evidence=("/run/reboot-required is there: linux-base",),
+    )
+    assert following(state(trial(Phase.STEADY), outlook=seen)) == [
+        f"HELD BACK: {KNOWN_GOOD}",
+        "reason what this host itself would boot is not known",
+        "not known no entry",
+        "no menu",
+        "drivers: no libkmod",
+        "others say /run/reboot-required is there: linux-base",
+        "To do: repair what cannot be read",
+    ]
+
+
+def test_allow_is_not_offered_against_an_obstacle() -> None:
+    both = replace(REFUSED, obstacles=("no one-shot reaches it",))
+    lines = following(state(trial(Phase.STEADY, refused=both)))
+    assert lines[1:4] == [
+        "reason this host cannot try 6.1-new",
+        "not tried no one-shot reaches it",
+        "ice is missing",
+    ]
+    assert not any("allow" in line for line in lines)
+
+
+@pytest.mark.parametrize("made", [trial(Phase.STEADY), trial(Phase.ARMED, candidate=NEW)])
+def test_damaged_known_good_is_a_danger(made: Trial) -> None:
+    lines = following(state(made, outlook=outlook(damage=("/lib/modules/6.1-good is gone",))))
+    assert lines[0].startswith("DANGER: ")
+    assert lines[1] == "damage the known-good: /lib/modules/6.1-good is gone"
+
+
+def test_risk_of_a_trial_ignores_the_running_command_line() -> None:
+    reasons = ("panic= is not on the running command line: a panic waits for somebody",)
+    seen = outlook(protection=Protection(level=Level.USERSPACE_ONLY, reasons=reasons))
+    armed = trial(Phase.ARMED, candidate=NEW)
+    assert "risk no watchdog" in following(state(armed))
+    assert not any("panic" in line for line in following(state(armed, outlook=seen)))
+
+
+def test_waiting_change_of_the_same_kernel_is_told_from_the_known_good() -> None:
+    rebuilt = replace(NEW, boot_set=replace(NEW.boot_set, release=GOOD.boot_set.release))
+    waiting = state(
+        trial(Phase.ARMED, candidate=rebuilt),
+        outlook=outlook(wanted=rebuilt, sentence=SENTENCE),
+        no_permission="worker-1 tries it first.",
+    )
+    assert following(waiting)[1] == "reason the changed 6.1-good waits: worker-1 tries it first"
+
+
+def test_change_that_waits_for_a_contract_says_until_when() -> None:
+    lines = following(state(WAITING))
+    assert lines[1] == f"reason 6.1-new waits for this node's contract {UNTIL}: w"
+    assert not any("cannot try" in line for line in lines)

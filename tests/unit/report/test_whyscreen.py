@@ -1,0 +1,81 @@
+"""Tests single rows of `trialboot why`. Whole screens are in tests/unit/screens."""
+
+from dataclasses import replace
+
+import pytest
+from hypothesis import HealthCheck, given, settings
+from hypothesis import strategies as st
+
+from tests.unit.report.shown import following, status, why
+from tests.unit.report.test_state import NEW, PROVEN, WISH, condemned, state, told, trial
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.values import Trial
+from trialboot.core.words import Phase
+from trialboot.writers.store import Delivered
+
+
+def test_host_without_a_trial_says_so() -> None:
+    assert "No trial has run on this host yet." in why(state(Trial()))
+
+
+@pytest.mark.parametrize(
+    "cause", ["the kernel refused cilium-agent: EINVAL", "load test: a.o: program b is refused by"]
+)
+def test_refusal_of_the_kernel_is_the_cause(cause: str) -> None:
+    failed = condemned("eBPF a is missing", "route b is gone", cause)
+    found = state(trial(Phase.RECOVERED, condemned=failed, story=told("failed: worse")))
+    assert why(found)[1:4] == [
+        f"cause {cause}",
+        "also eBPF a is missing",
+        "… and 1 more (--verbose)",
+    ]
+    assert "route b is gone" in why(found, verbose=True)
+
+
+def test_failure_that_an_older_release_recorded_has_its_cause() -> None:
+    story = told("trial: 6.1-new has booted", "condemned: verdict worse: r")
+    lines = why(state(trial(Phase.RECOVERED, condemned=condemned("r"), story=story)))
+    assert (lines[1], lines[-1]) == ("cause r", "01-01 00:00Z failed r")
+
+
+def test_undo_command_of_an_old_state_file_is_not_shown() -> None:
+    found = state(trial(Phase.RECOVERED, condemned=condemned("r"), story=told("failed: worse")))
+    run = {"time": "2026-01-01T10:00:00Z", "manager": "apt", "command": "", "user": ""}
+    found["brought"] = {**run, "undo": "apt-get remove a", "hold": ""}
+    assert "came with apt, 01-01 10:00 UTC" in why(found)
+    assert not any("apt-get" in line for line in why(found, verbose=True))
+    found["brought"]["advice"] = "nothing: wait"
+    assert "undo 'apt-get remove a'" in why(found, verbose=True)
+
+
+def test_blessing_by_hand_is_not_called_a_passed_trial() -> None:
+    story = told("blessed: 6.1-good is the known-good by the operator's decision: fine")
+    found = state(trial(Phase.STEADY, judged=PROVEN, story=story))
+    assert why(found)[0] == "OK: 6.1-good was blessed by hand at 01-01 00:00 UTC"
+
+
+def test_downtime_and_foreign_cordon_are_shown() -> None:
+    made = trial(Phase.STEADY, story=told("blessed"))
+    free = Delivered(desired=WISH, cordoned=False, foreign=False)
+    kept = replace(free, cordoned=True, foreign=True, whose="cordoned by ann")
+    away = "downtime 2:30 minutes, from the reboot to the uncordon"
+    assert away in why(state(made, away=150.0, delivered=free))
+    assert "cluster cordoned by ann" in why(state(made, delivered=kept))
+
+
+def test_long_timeline_shows_its_end_unless_verbose() -> None:
+    moments = told(*(f"moment {n}" for n in range(20)))
+    found = state(trial(Phase.ARMED, candidate=NEW, story=moments))
+    assert why(found)[-5::4] == ["01-01 00:00Z moment 15", "01-01 00:00Z moment 19"]
+    assert "01-01 00:00Z moment 0" in why(found, verbose=True)
+
+
+@settings(
+    max_examples=60, suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large]
+)
+@given(st.from_type(Trial), st.from_type(Outlook), st.sampled_from(["observe", "armed"]))
+def test_every_state_has_screens_with_a_state_word(made: Trial, seen: Outlook, mode: str) -> None:
+    found = state(made, outlook=seen, mode=mode)
+    for screen in (status, following, why):
+        for verbose in (False, True):
+            assert screen(found, verbose=verbose)[0].partition(":")[0].isupper()
