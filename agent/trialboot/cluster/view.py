@@ -11,6 +11,7 @@ from typing import Final
 
 from trialboot.cluster.api import Api, Body, check_answer, table_of, tables_of
 from trialboot.core.errors import ClusterError
+from trialboot.core.fleet.clusternodes import CONTROL_PLANE_ROLES
 from trialboot.core.plaintext import one_line
 from trialboot.core.regex import regex
 from trialboot.core.sha256 import sha256
@@ -23,12 +24,6 @@ _API_SERVICE: Final = "/api/v1/namespaces/default/{}/kubernetes"
 _DNS_SERVICE: Final = "/api/v1/namespaces/kube-system/{}/{}"
 _DNS_SERVICES: Final = "/api/v1/namespaces/kube-system/services?labelSelector=k8s-app%3Dkube-dns"
 """kubeadm, k3s, RKE2, k0s, MicroK8s and the clouds all give their DNS Service this label."""
-_CONTROL_PLANE: Final = frozenset(
-    {
-        *(f"node-role.kubernetes.io/{role}" for role in ("control-plane", "master", "etcd")),
-        "node.kubernetes.io/microk8s-controlplane",
-    }
-)
 _STORAGE: Final = frozenset({"persistentVolumeClaim", "ephemeral", "csi", "nfs", "iscsi", "fc"})
 """The sources of volumes that need a driver or a server."""
 _GATE: Final = regex(r"\btrialboot\W+(?:kured|may-reboot)\b")
@@ -72,7 +67,7 @@ def has_control_plane_role(api: Api, name: str) -> bool | None:
     """Return whether a Node has the role of the control plane; None if there is no such Node."""
     node = _get_if_there(api, f"/api/v1/nodes/{name}")
     labels = table_of(table_of(node.get("metadata")).get("labels"))
-    return not _CONTROL_PLANE.isdisjoint(labels) if node else None
+    return not CONTROL_PLANE_ROLES.isdisjoint(labels) if node else None
 
 
 def _get_if_there(api: Api, path: str) -> Body:
