@@ -1,6 +1,6 @@
 # Alerts that pause reboots and should page nobody. A reboot daemon that checks alerts starts no reboot
 # while one of them fires. They need kube-state-metrics. To set up kured, see
-# /usr/share/doc/trialboot/cluster.md.
+# /usr/share/doc/trialboot/kured.md.
 
 groups:
   - name: reboot-gate

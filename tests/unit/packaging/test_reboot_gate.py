@@ -54,7 +54,7 @@ def test_no_reboot_begins_while_a_node_or_an_agent_is_missing(tmp_path: Path) ->
 
 def test_no_alert_keeps_kured_from_the_reboots_that_end_it() -> None:
     """Nodes that wait for their turn get it by the reboots of others."""
-    (words,) = (word for word in kured.pod()["containers"][0]["command"] if "regexp" in word)
-    ignored = {alert for alert in rules() if re.fullmatch(words.partition("=")[2], alert)}
+    pattern = kured.values()["configuration"]["alertFilterRegexp"]
+    ignored = {alert for alert in rules() if re.fullmatch(pattern, alert)}
     lasting = {"TrialbootNotTried", "TrialbootOneKernel", "TrialbootRecovered"}
     assert ignored == {*lasting, "TrialbootFleetStopped", "TrialbootFleetWaits"}

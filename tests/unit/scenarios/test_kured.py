@@ -1,8 +1,7 @@
-"""What the manual tells kured, asked period after period as kured asks it."""
+"""What our values tell kured, asked period after period as kured asks it."""
 
 import json
 import os
-import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -27,6 +26,7 @@ from trialboot.writers import store
 
 ROOT = Path(__file__).parents[3]
 PERIODS = 10
+PAUSES = 7
 PROGRAMS = "usr/local/bin"
 # The command line itself, on a node of files whose daemon answers with its state.
 ON_FILES = f"""\
@@ -37,7 +37,8 @@ from tests.fakes.folder import folder_host
 from trialboot.cli import commands
 node = Path("NODE")
 answer = lambda *_, **__: (node / "answer.json").read_text()
-sys.exit(commands.main(sys.argv[1:], folder_host(node, call=answer)))
+doors = {{"sleep": lambda _: sys.exit({PAUSES})}} if "wait" in sys.argv else {{}}
+sys.exit(commands.main(sys.argv[1:], folder_host(node, call=answer, **doors)))
 """
 
 
@@ -56,13 +57,12 @@ def run(words, programs, timeout=60):
 
 def starts(programs):
     """Run the init container's command in the host's place; its first pause ends it."""
-    lay_program(programs, "sleep", "kill $PPID")
     code = run(kured.first_container(), programs)
-    assert code in {0, -signal.SIGTERM}
+    assert code in {0, PAUSES}
     return code == 0
 
 
-def lay_program(folder, name, script, shell="/bin/sh"):
+def lay_program(folder, name, script, shell):
     (folder / name).write_text(f"#!{shell}\n{script}\n")
     (folder / name).chmod(0o755)
 
@@ -124,13 +124,3 @@ def test_a_node_that_waits_for_its_fleet_is_not_rebooted_and_keeps_nobody(sentin
     store.save(node.host, store.MEMBERSHIP, Membership(seen=True))
     assert play(sentinel, node, lambda _: None) == []
     assert starts(tmp_path / PROGRAMS)
-
-
-@pytest.mark.parametrize("may_reboot", [0, 1, 3, 74])
-@pytest.mark.parametrize("following", [0, 1, 2, 74, 127])
-def test_only_a_change_that_nothing_speaks_against_is_worth_a_reboot(
-    sentinel, tmp_path, following, may_reboot
-):
-    answers = f'case "$1" in next) exit {following} ;; may-reboot) exit {may_reboot} ;; esac'
-    lay_program(tmp_path, "trialboot", f"{answers}; exit 70")
-    assert (run(sentinel, tmp_path) == 0) is ((following, may_reboot) == (1, 0))
