@@ -15,7 +15,7 @@ FILE: Final = f"{RUN}/verifying"
 _STARTING_SECONDS: Final = 120.0
 
 
-class Progress(NamedTuple):
+class VerifyProgress(NamedTuple):
     """The latest sample of a verification that has no verdict yet."""
 
     seconds: float
@@ -34,7 +34,7 @@ class Progress(NamedTuple):
         return self.seconds < _STARTING_SECONDS
 
 
-def write_progress(host: Host, progress: Progress) -> None:
+def write_progress(host: Host, progress: VerifyProgress) -> None:
     """Write the progress. All users may read it."""
     text = as_json({"at": host.moment(), **progress._asdict()})
     write_durably(host.path(FILE), f"{text}\n".encode(), mode=0o644)
@@ -45,7 +45,7 @@ def delete_progress(host: Host) -> None:
     host.path(FILE).unlink(missing_ok=True)
 
 
-def read_progress(host: Host, state: Mapping[str, Any]) -> Progress | None:
+def read_progress(host: Host, state: Mapping[str, Any]) -> VerifyProgress | None:
     """Return the progress, with the time as of now; None if no verification has reported any."""
     if not state.get("verifying"):  # not in older states
         return None
@@ -54,4 +54,4 @@ def read_progress(host: Host, state: Mapping[str, Any]) -> Progress | None:
     except (HostError, ValueError):  # an older version wrote a sentence
         return None
     age = max(0.0, seconds_since(found["at"], host.moment()))
-    return Progress(found["seconds"] + age, found["deadline"], found["checks"])
+    return VerifyProgress(found["seconds"] + age, found["deadline"], found["checks"])

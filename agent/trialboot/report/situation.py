@@ -18,7 +18,7 @@ from trialboot.report.following import (
     waits_for_one_shot,
 )
 from trialboot.report.layout import Block, Command, Headline, Tone, Toned, good
-from trialboot.report.progress import Progress
+from trialboot.report.progress import VerifyProgress
 from trialboot.report.rows import AT_REST, minutes, name_of
 from trialboot.report.summary import has_crashed, is_worse
 
@@ -75,7 +75,7 @@ class Situation(NamedTuple):
             yield Command(self.command, "More:" if self.command in _SHOWING else "Run:")
 
 
-def situation_of(state: Mapping[str, Any], progress: Progress | None = None) -> Situation:
+def situation_of(state: Mapping[str, Any], progress: VerifyProgress | None = None) -> Situation:
     """Return the most urgent thing that is true of this node."""
     is_at_rest = state["phase"] in AT_REST
     found = next(_at_rest(state)) if is_at_rest else _in_trial(state, progress)
@@ -93,7 +93,7 @@ def situation_of(state: Mapping[str, Any], progress: Progress | None = None) -> 
 # --- from the trial's boot to the end of a rollback ----------------------------------------------
 
 
-def _in_trial(state: Mapping[str, Any], progress: Progress | None) -> Situation:
+def _in_trial(state: Mapping[str, Any], progress: VerifyProgress | None) -> Situation:
     if state["mode"] == "observe":
         return Situation(WAITING, "the boot loader is being given back to this host")
     if state["phase"] == Phase.TRIAL:
@@ -101,7 +101,7 @@ def _in_trial(state: Mapping[str, Any], progress: Progress | None) -> Situation:
     return _condemned(state) if state["phase"] == Phase.CONDEMNED else _stranded(state)
 
 
-def _on_trial(state: Mapping[str, Any], progress: Progress | None) -> Situation:
+def _on_trial(state: Mapping[str, Any], progress: VerifyProgress | None) -> Situation:
     new = name_of(state, state["candidate"])
     todo = f"{NOTHING}: a trial that fails rolls back by itself"
     if not progress:

@@ -8,7 +8,7 @@ from trialboot.report.blame import is_blamed
 from trialboot.report.following import is_same, named
 from trialboot.report.layout import Block, Cell, Table, bad, brief, faint, good, warning
 from trialboot.report.nextscreen import next_boot_of
-from trialboot.report.progress import Progress
+from trialboot.report.progress import VerifyProgress
 from trialboot.report.rows import (
     ANSWERS,
     AT_REST,
@@ -33,7 +33,7 @@ _CHECK_LINES: Final = 13
 
 
 def status_screen(
-    state: Mapping[str, Any], progress: Progress | None = None, *, verbose: bool = False
+    state: Mapping[str, Any], progress: VerifyProgress | None = None, *, verbose: bool = False
 ) -> Screen:
     """Return how this node is, its facts as rows, the checks that are running, and what to do."""
     situation = situation_of(state, progress)
@@ -94,7 +94,7 @@ def _why_no_known_good(state: Mapping[str, Any]) -> Cell:
 
 
 def _verdict_rows(
-    state: Mapping[str, Any], progress: Progress | None, *, verbose: bool
+    state: Mapping[str, Any], progress: VerifyProgress | None, *, verbose: bool
 ) -> Iterator[Row]:
     verdict = state["verdict"]
     if not verdict:
@@ -126,7 +126,7 @@ def untried_checks(verdict: Mapping[str, Any]) -> list[str]:
 
 
 def _check_rows(
-    state: Mapping[str, Any], progress: Progress | None, *, verbose: bool
+    state: Mapping[str, Any], progress: VerifyProgress | None, *, verbose: bool
 ) -> Iterator[Row]:
     """Yield a row for each check, the worst first. Passing ones share a row if room is short."""
     verdict = state["verdict"]

@@ -21,7 +21,7 @@ from trialboot.report.layout import (
     good,
     warning,
 )
-from trialboot.report.progress import Progress
+from trialboot.report.progress import VerifyProgress
 from trialboot.report.rows import (
     Row,
     cause_of,
@@ -72,7 +72,7 @@ _COMPARED: Final[Mapping[str | None, str]] = {
 
 
 def why_screen(
-    state: Mapping[str, Any], progress: Progress | None = None, *, verbose: bool = False
+    state: Mapping[str, Any], progress: VerifyProgress | None = None, *, verbose: bool = False
 ) -> Screen:
     """Return the result of the last trial, its cause and what to do, and then its timeline."""
     situation, failed, turn = situation_of(state, progress), last_failure(state), last_turn(state)

@@ -14,7 +14,7 @@ from trialboot.core.words import Outcome
 from trialboot.host.door import Host
 from trialboot.host.output import say
 from trialboot.readers.ebpf_objects import read_objects
-from trialboot.report.progress import Progress, delete_progress, write_progress
+from trialboot.report.progress import VerifyProgress, delete_progress, write_progress
 from trialboot.report.rows import causes_first
 from trialboot.verify import learned, verification
 from trialboot.workers import service
@@ -64,7 +64,7 @@ def report_progress(host: Host, pending: verification.Pending) -> None:
         if check.reasons or not (check.idle or is_idle(check))
     }
     with suppress(OSError):  # on a full disk it is still in the journal
-        write_progress(host, Progress(sample.at, deadline, checks))
+        write_progress(host, VerifyProgress(sample.at, deadline, checks))
 
 
 def _learn(host: Host, judgement: Judgement, observation: Observation) -> None:

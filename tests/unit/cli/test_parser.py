@@ -49,7 +49,7 @@ def test_version_is_a_command_too(shell: Shell) -> None:
     ("words", "hint"),
     [
         (["rollback", "why"], "Did you mean 'roll-back'?"),
-        (["stauts"], "Did you mean 'status'?"),
+        (["statsu"], "Did you mean 'status'?"),
         (["status", "--jsno"], "Did you mean '--json'?"),
         (["explode"], "See 'trialboot --help'."),
         (["why", "now"], "See 'trialboot why --help'."),

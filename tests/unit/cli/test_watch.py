@@ -11,7 +11,7 @@ from tests.unit.screens.reader import Terminal
 from trialboot.cli import commands
 from trialboot.cli.terminal import progress_line
 from trialboot.core.words import Phase
-from trialboot.report.progress import FILE, Progress, write_progress
+from trialboot.report.progress import FILE, VerifyProgress, write_progress
 
 ON_TRIAL = state(trial(Phase.TRIAL, running=NEW, candidate=NEW), verifying=True)
 BLESSED = state(trial(Phase.STEADY, running=NEW, known_good=NEW.boot_set, judged=PROVEN))
@@ -21,7 +21,7 @@ BLESSED = state(trial(Phase.STEADY, running=NEW, known_good=NEW.boot_set, judged
 def node(shell: Shell) -> Shell:
     """Return a node whose trial ends after three seconds."""
     shell.knows(ON_TRIAL)
-    write_progress(shell.host, Progress(134, 600, {"links": ("fail", "eth0 is down")}))
+    write_progress(shell.host, VerifyProgress(134, 600, {"links": ("fail", "eth0 is down")}))
     shell.becomes = [ON_TRIAL, ON_TRIAL, BLESSED]
     return shell
 

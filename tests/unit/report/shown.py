@@ -5,7 +5,7 @@ from typing import Any
 
 from trialboot.report.layout import Block, Style, render
 from trialboot.report.nextscreen import next_screen
-from trialboot.report.progress import Progress
+from trialboot.report.progress import VerifyProgress
 from trialboot.report.statusscreen import status_screen
 from trialboot.report.whyscreen import why_screen
 
@@ -16,7 +16,7 @@ def lines_of(blocks: Iterable[Block]) -> list[str]:
 
 
 def status(
-    state: Mapping[str, Any], progress: Progress | None = None, *, verbose: bool = False
+    state: Mapping[str, Any], progress: VerifyProgress | None = None, *, verbose: bool = False
 ) -> list[str]:
     return lines_of(status_screen(state, progress, verbose=verbose).blocks())
 

@@ -25,7 +25,7 @@ from trialboot.core.verify.checkname import CheckName
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Answer, Outcome, Phase
 from trialboot.report.layout import Style, render
-from trialboot.report.progress import Progress
+from trialboot.report.progress import VerifyProgress
 from trialboot.report.statusscreen import status_screen
 from trialboot.writers.store import Delivered
 
@@ -169,7 +169,7 @@ def test_advice_after_a_rollback(advice: str | None, undo: str, end: list[str]) 
 def test_trial_shows_its_checks_and_time(
     seconds: int, answer: str, headline: str, row: str
 ) -> None:
-    lines = status(ON_TRIAL, Progress(seconds, 600, {"links": (answer, "r")}))
+    lines = status(ON_TRIAL, VerifyProgress(seconds, 600, {"links": (answer, "r")}))
     assert lines[0] == headline
     assert row in lines
 
@@ -180,13 +180,13 @@ def test_trial_with_every_check_fits_a_console(failing: int) -> None:
         str(name): ("fail", "long " * 40) if place < failing else ("pass", "")
         for place, name in enumerate(CheckName)
     }
-    lines = render(status_screen(ON_TRIAL, Progress(200, 600, checks)).blocks(), Style(80))
+    lines = render(status_screen(ON_TRIAL, VerifyProgress(200, 600, checks)).blocks(), Style(80))
     assert len(lines) < 24
     assert sum("FAIL " in line for line in lines) == failing
 
 
 def test_boot_without_a_trial_only_names_the_awaited_checks() -> None:
-    progress = Progress(50, 600, {"links": ("pass", ""), "roles": ("fail", "r")})
+    progress = VerifyProgress(50, 600, {"links": ("pass", ""), "roles": ("fail", "r")})
     assert "verdict none yet; waiting for roles" in status(state(trial(Phase.STEADY)), progress)
 
 
