@@ -15,6 +15,7 @@ pytestmark = pytest.mark.long
 
 NOT_ITS_TURN = 3
 CONTROL_PLANE = "node-role.kubernetes.io/control-plane"
+PODS = "/api/v1/namespaces/default/pods"
 
 
 def waits_because(cluster: Cluster, name: str, reason: str) -> bool:
@@ -50,6 +51,23 @@ def lose_api_server_at_shutdown(cluster: Cluster, name: str) -> None:
             "true",
         )
     )
+
+
+def add_pod_whose_volume_does_not_mount(cluster: Cluster, name: str, node: str) -> None:
+    container = {
+        "name": name,
+        "image": f"{SERVER}:5000/busybox:1",
+        "command": ["busybox", "sleep", "inf"],
+        "volumeMounts": [{"name": "data", "mountPath": "/data"}],
+    }
+    volume = {"name": "data", "csi": {"driver": "absent.example.com"}}
+    spec = {"nodeName": node, "containers": [container], "volumes": [volume]}
+    status, answer = cluster.server.ask("POST", PODS, {"metadata": {"name": name}, "spec": spec})
+    assert status == 201, answer
+
+
+def delete_pod(cluster: Cluster, name: str) -> None:
+    cluster.server.ask("DELETE", f"{PODS}/{name}?gracePeriodSeconds=0")
 
 
 def test_recall_takes_nodes_back_in_turn_when_kured_reboots_them(cluster: Cluster) -> None:
@@ -119,3 +137,27 @@ def test_nobody_follows_a_node_that_freezes_in_its_soak(cluster: Cluster) -> Non
         cluster.set_board(soak="0")
     try_change(cluster, "n2")
     assert cluster.booted["n2"][-1] == release
+
+
+def test_volumes_that_do_not_mount_hold_the_fleet_but_one_application_does_not(
+    cluster: Cluster,
+) -> None:
+    release, applications = cluster.new_release(), ("database", "queue")
+    cluster.set_board(soak="1m")
+    try:
+        cluster.install("n1", toys.kernel(release))
+        try_change(cluster, "n1")
+        for name in applications:
+            add_pod_whose_volume_does_not_mount(cluster, name, "n1")
+        cluster.install("n2", toys.kernel(release))
+        reason = "n1 cannot confirm its soak: pods with volumes do not start: default/database"
+        cluster.wait("n2 names the pods", lambda: waits_because(cluster, "n2", reason))
+        assert cluster.booted["n1"] == [release]
+        delete_pod(cluster, "queue")
+        cluster.wait("n1 confirms", lambda: cluster.said("n1").get("is") == "sound", timeout=420)
+    finally:
+        cluster.set_board(soak="0")
+        for name in applications:
+            delete_pod(cluster, name)
+    try_change(cluster, "n2")
+    assert cluster.booted["n2"] == [release]
