@@ -48,7 +48,7 @@ def node(package: Path, tmp_path: Path) -> Iterator[Node]:
 def test_debian_13_comes_over_an_armed_node_and_is_blessed(node: Node) -> None:
     machine = node.machine
     node.boot()
-    machine.wait_for(("trialboot", "status"), "verdict: sound", timeout=120)
+    machine.wait_for(("trialboot", "status"), "verdict     sound", timeout=120)
     daemon = main_process(node)
     machine.run(("apt-get", "-q", "update"))
     machine.run(apt(*KEEP_FILES, "full-upgrade", f"linux-image-{NEW}"), timeout=900)
@@ -57,11 +57,11 @@ def test_debian_13_comes_over_an_armed_node_and_is_blessed(node: Node) -> None:
     assert machine.run(("cat", "/etc/debian_version")).startswith("13.")
 
     # Python and all libraries of the daemon are gone from the disk.
-    machine.wait_for(("trialboot", "status"), f"candidate: {NEW}", timeout=120)
-    assert f"known-good: {OLD}" in node.ask("status")[1]
+    machine.wait_for(("trialboot", "status"), f"next boot   {NEW}", timeout=120)
+    assert f"known-good  {OLD}" in node.ask("status")[1]
     assert main_process(node) == daemon
     machine.run(("systemctl", "restart", "trialbootd.service"), timeout=120)
-    machine.wait_for(("trialboot", "status"), "armed: ", timeout=120)
+    machine.wait_for(("trialboot", "status", "--short"), "armed: ", timeout=120)
     failed = machine.run(("systemctl", "list-units", "--failed", "--no-legend", "trialboot*"))
     assert failed == "", machine.run(("journalctl", "--no-pager", "--unit=trialboot*"))
 
@@ -73,7 +73,7 @@ def test_debian_13_comes_over_an_armed_node_and_is_blessed(node: Node) -> None:
     node.shut_down()
     node.boot()
     assert (node.booted.release, node.booted.is_known_good) == (NEW, False)
-    machine.wait_for(("trialboot", "status"), f"known-good: {NEW}", timeout=200)
+    machine.wait_for(("trialboot", "status"), f"known-good  {NEW}", timeout=200)
     node.shut_down()
     node.boot()
     assert (node.booted.release, node.booted.is_known_good) == (NEW, True)
