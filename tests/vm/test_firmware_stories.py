@@ -72,7 +72,7 @@ def test_bad_firmware_is_taken_back_with_its_initrd(node: Node) -> None:
     assert node.read(TOYNIC_FIRMWARE).startswith("GOOD 1.0")
     before = node.sha256(initrd)
     stories.upgrade(node, "firmware-toynic=2.0")
-    assert "1 firmware file (toynic/nic.bin) that this host uses" in node.trialboot("next")
+    assert "toynic/nic.bin: changed (this host uses it)" in node.trialboot("next")
     after = node.sha256(initrd)
     assert before != after
 
