@@ -130,7 +130,7 @@ def _for_others(run: Transaction, rows: Sequence[PackageChange]) -> Brought:
     """Return the advice for firmware, microcode and the like, which later kernels boot with."""
     if any(_KERNEL_PART.fullmatch(row.name) for row in rows):
         # A kernel of the same run may need the new versions, and would be removed without them.
-        return Brought(run=run, advice="update or remove what failed")
+        return Brought(run=run, advice="install a newer version of what failed")
     if rows[0].architecture in _RPM_ARCHITECTURES:
         undo, hold = _undo_by_dnf(rows), ""
     else:

@@ -138,7 +138,11 @@ def test_other_boot_packages_are_reverted(rows: list[PackageChange], undo: str, 
 
 def test_no_downgrade_is_advised_if_a_kernel_of_the_same_run_may_need_the_update() -> None:
     rows = BY_HAND, row("linux-image-amd64", "1", "2"), row("initramfs-tools", "1", "2")
-    assert advised("6.1", *rows, new_kernel=False) == ("update or remove what failed", "", "")
+    assert advised("6.1", *rows, new_kernel=False) == (
+        "install a newer version of what failed",
+        "",
+        "",
+    )
 
 
 def test_where_no_run_is_known_nothing_is_made_up() -> None:
