@@ -29,6 +29,7 @@ _HASHED: Final = (
     *("/etc/fstab", "/etc/crypttab", "/etc/default/grub", "/etc/network/interfaces"),
     *("/etc/network/interfaces.d", "/etc/netplan", "/etc/systemd/network", "/etc/cni/net.d"),
     *("/etc/modprobe.d", "/etc/initramfs-tools", "/etc/dracut.conf.d"),
+    *("/etc/NetworkManager", "/etc/sysconfig/network-scripts", "/etc/firewalld"),
 )
 """Files that are compared by their hash, and folders of such files."""
 

@@ -155,10 +155,13 @@ def test_modules_to_load_are_named(tmp_path: Path) -> None:
 
 def test_files_are_held_by_what_they_contain_and_those_in_folders_too(tmp_path: Path) -> None:
     paths = [
+        "/etc/NetworkManager/NetworkManager.conf",
+        "/etc/NetworkManager/system-connections/eth0.nmconnection",
         "/etc/cni/net.d/10-a.conflist",
         "/etc/crypttab",
         "/etc/default/grub",
         "/etc/dracut.conf.d/a.conf",
+        "/etc/firewalld/zones/public.xml",
         "/etc/fstab",
         "/etc/initramfs-tools/conf.d/resume",
         "/etc/initramfs-tools/initramfs.conf",
@@ -166,6 +169,7 @@ def test_files_are_held_by_what_they_contain_and_those_in_folders_too(tmp_path: 
         "/etc/netplan/50-cloud-init.yaml",
         "/etc/network/interfaces",
         "/etc/network/interfaces.d/eth0",
+        "/etc/sysconfig/network-scripts/ifcfg-eth0",
         "/etc/systemd/network/10-eth0.network",
         "/etc/systemd/network/10-eth0.network.d/a.conf",
     ]

@@ -39,6 +39,12 @@ _NOT_READ_AT_BOOT: Final = (
     *("file /etc/default/grub", "file /etc/initramfs-tools/", "file /etc/dracut.conf.d/"),
     "file /etc/cni/net.d/",
 )
+_NEWER_FOLDERS: Final = (
+    "file /etc/NetworkManager/",
+    "file /etc/firewalld/",
+    "file /etc/sysconfig/network-scripts/",
+)
+"""Releases before 0.4.0 did not read these. Their files are not new after an upgrade of ours."""
 
 
 def changes(
@@ -202,10 +208,12 @@ def _settings(
     names = set() if isinstance(loaded, Unknown) else {module.name for module in loaded}
     old = {(setting.kind, setting.subject): setting for setting in then}
     new = {(setting.kind, setting.subject): setting for setting in now}
+    known = [" ".join(key) for key in old]
+    unread = [place for place in _NEWER_FOLDERS if not any(k.startswith(place) for k in known)]
     for kind, subject in sorted({*old, *new}):
         was, is_now = old.get((kind, subject)), new.get((kind, subject))
         is_same = (was and was.value) == (is_now and is_now.value)
-        if is_same or f"{kind} {subject}".startswith(_NOT_READ_AT_BOOT):
+        if is_same or f"{kind} {subject}".startswith((*_NOT_READ_AT_BOOT, *unread)):
             continue
         matters = (
             subject.replace("-", "_") in names

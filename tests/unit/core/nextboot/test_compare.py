@@ -715,6 +715,15 @@ def test_settings_are_compared_with_those_of_this_boot() -> None:
     assert beside(OtherChanges(settings_then=then[1:2])) == [(*fstab, "there", "gone", "notice")]
 
 
+def test_network_manager_files_are_compared_unless_an_older_release_began_the_boot() -> None:
+    main = setting("file", "/etc/NetworkManager/NetworkManager.conf", "a" * 64)
+    link = setting("file", "/etc/NetworkManager/system-connections/eth0.nmconnection", "b" * 64)
+    assert beside(OtherChanges(settings_then=(main,)), settings=(main, link)) == [
+        ("settings", f"file {link.subject}", "absent", "new", "notice")
+    ]
+    assert beside(OtherChanges(settings_then=()), settings=(main, link)) == []
+
+
 @pytest.mark.parametrize(
     "path",
     [
