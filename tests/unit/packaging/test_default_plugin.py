@@ -13,6 +13,7 @@ from trialboot.core.loaders.menu import KNOWN_GOOD, Resolved, next_entry, wanted
 from trialboot.loaders.grub_bls import GrubBls
 
 PLUGIN = ROOT / "packaging/kernel-install/21-trialboot-default.install"
+LAST_PLUGIN = PLUGIN.with_name("99-zz-trialboot.install")
 # Debian's tool has no file of its own for «-».
 EDITENV = """\
 #!/bin/sh
@@ -55,6 +56,21 @@ def test_the_known_good_stays_the_default_and_the_new_kernel_is_what_is_wanted(
     left = environment(host)
     loader.make_default(KNOWN_GOOD)
     assert environment(host) == left, "the daemon has nothing to add"
+
+
+def test_last_plugin_restores_a_default_that_fedora_sets_late(host: BootHost) -> None:
+    loader = install(host)
+    loader.make_default(KNOWN_GOOD)
+    for plugin in (PLUGIN, LAST_PLUGIN):
+        text = plugin.read_text().replace("=/boot/", f"={host.root}/boot/")
+        text = text.replace("=/usr/lib/", f"={host.root}/usr/lib/")
+        host.write(f"/install.d/{plugin.name}", text).chmod(0o755)
+    assert run(host.root / "bin/grub2-editenv", "-", "set", f"saved_entry={NEW}") == SILENT
+    words = ("add", "6.12", f"{host.root}/boot/x/6.12", "/lib/modules/vmlinuz")
+    path = f"{host.root}/bin:{os.environ['PATH']}"
+    assert run(host.root / "install.d" / LAST_PLUGIN.name, *words, PATH=path) == SILENT
+    values = environment(host)
+    assert (values["saved_entry"], values["trialboot_admin_saved"]) == (KNOWN_GOOD, NEW)
 
 
 def test_a_host_that_has_its_own_default_keeps_it(host: BootHost) -> None:
