@@ -38,16 +38,6 @@ class Trialboot(dnf.Plugin):
         super().__init__(base, cli)
         self._running = False
 
-    def resolved(self):
-        """Uncover the packages' firmware before dnf tests the transaction.
-
-        rpm finds no free space on a read-only mount, and the test precedes `pre_transaction`.
-        """
-        with suppress(Exception):
-            conf = self.base.conf
-            if conf.installroot == "/" and not conf.downloadonly and len(self.base.transaction):
-                call_hook("uncover")
-
     def pre_transaction(self):
         """Leave a note with the plan before the first package is touched."""
         with suppress(Exception):

@@ -1,41 +1,44 @@
 # The package for rpm systems. packaging/build-rpm passes in the version and the files of the
-# checkout. It also builds with Debian's rpmbuild, which lacks the systemd and Python macros, so
-# their expansions are written out. noarch, but tied to the Python version it was built with.
+# checkout. It also builds with Debian's rpmbuild, which lacks the systemd macros, so their
+# expansions are written out. One file fits every distribution, wherever it was built: the modules
+# are in a private folder, which set-up-python connects to the host's Python.
 
 %{!?trialboot_version:%{error:build it with packaging/build-rpm}}
 %{!?_unitdir:%global _unitdir /usr/lib/systemd/system}
 %{!?_tmpfilesdir:%global _tmpfilesdir /usr/lib/tmpfiles.d}
-%{!?python3_sitelib:%global python3_sitelib %(python3 -Ic "import sysconfig as s; n = s.get_scheme_names(); print(s.get_path('purelib', 'deb_system' if 'deb_system' in n else s.get_default_scheme(), {'base': '/usr', 'platbase': '/usr'}))")}
-# Only dracut reads our dracut module, and dracut already requires bash.
-%global __requires_exclude ^/bin/bash$
+# No step of the build host's distribution may tie the files to it, such as compiling bytecode.
+%global __os_install_post %{nil}
+%global _docdir_fmt %%{NAME}
 # The folder for our programs that package managers and initrds call, the same on all distributions.
 %global ours /usr/lib/trialboot
-%global services trialbootd.service trialboot-metrics.socket trialboot-before-reboot.service trialboot-ask.service trialboot-take.service trialboot-kexec.service trialboot-boot-check.service trialboot-load-test.service trialboot-late-start.timer trialboot-standstill.service trialboot-drill.service trialboot-mark.service trialboot-uncover.service
+%global interpreter %{ours}/python/bin/python3
+# The units that an installation starts at once, and all units that a boot starts.
+%global started trialbootd.service trialboot-metrics.socket trialboot-before-reboot.service trialboot-ask.service trialboot-take.service trialboot-kexec.service
+%global services %{started} trialboot-boot-check.service trialboot-load-test.service trialboot-late-start.timer trialboot-standstill.service trialboot-drill.service trialboot-mark.service trialboot-uncover.service
+%global old_answer /etc/trialboot/trialboot.d/10-upgrade.toml
 
 Name:           trialboot
 Version:        %{trialboot_version}
-Release:        1%{?dist}
+Release:        1
 Summary:        Makes every changed boot of a cluster node a trial that goes back by itself
 License:        Apache-2.0
 Source0:        trialboot-%{version}.tar
 BuildArch:      noarch
 BuildRequires:  pandoc
-BuildRequires:  python3 >= 3.10
+AutoReqProv:    no
 Requires:       dbus
 Requires:       kmod-libs
 Requires:       libzstd
 Recommends:     libbpf
-Requires:       python3 >= 3.10
-Requires:       python3-dbus >= 1.2.18
-Requires:       python3-prometheus_client >= 0.9
-Requires:       python3-psutil >= 5.9
-Requires:       python3-pyroute2 >= 0.6.4
-Requires:       python3-pyyaml >= 5.4.1
-Requires:       python3-systemd >= 234
+Requires:       findutils
+Requires:       python3
+# RHEL 9 and Amazon Linux 2023 have these libraries only for Python 3.9, if at all. RHEL 10 has two
+# of them only in EPEL.
+Requires:       (trialboot-libs or (python3 >= 3.10 and python3-dbus >= 1.2.18 and python3-prometheus_client >= 0.9 and python3-psutil >= 5.9 and python3-pyroute2 >= 0.6.4 and python3-pyyaml >= 5.4.1 and python3-systemd >= 234))
 Requires:       systemd >= 249
-# Without it dnf5 calls no hook, and cannot install firmware while the kept firmware is mounted.
+# Without it dnf5 calls no hook.
 Requires:       (libdnf5-plugin-actions if libdnf5)
-# Older actions plugins do not know «goal_resolved», so our file would make every run of dnf5 fail.
+# An older actions plugin may not know a word of our file, and every run of dnf5 would fail.
 Conflicts:      libdnf5-plugin-actions < 5.2.10
 
 %description
@@ -57,7 +60,9 @@ grep -qxF '__version__ = "%{version}"' agent/trialboot/__init__.py
 %build
 for page in docs/man/*.[1-8].md; do
     packaging/man-page "$page" "${page%.md}"
+    gzip -9n "${page%.md}"
 done
+sed -i 's,/usr/bin/python3,%{interpreter},' systemd/*.service packaging/examples/checks.d/*
 
 %install
 put() {
@@ -68,27 +73,32 @@ put() {
 }
 launcher() {
     mkdir -p "%{buildroot}${1%/*}"
-    printf '%%s\n' '#!/usr/bin/python3' 'import sys' '' "from trialboot.$2 import main" '' \
+    printf '%%s\n' '#!%{interpreter} -I' 'import sys' '' "from trialboot.$2 import main" '' \
         'sys.exit(main())' >"%{buildroot}$1"
     chmod 755 "%{buildroot}$1"
 }
 
-mkdir -p %{buildroot}%{python3_sitelib}
-cp -R agent/trialboot %{buildroot}%{python3_sitelib}/
+mkdir -p %{buildroot}%{ours}/modules
+cp -R agent/trialboot %{buildroot}%{ours}/modules/
+put 755 %{ours} packaging/rpm/set-up-python
 launcher %{_bindir}/trialboot cli
 launcher %{_sbindir}/trialbootd daemon
 put 644 %{_unitdir} systemd/*.service systemd/*.socket systemd/*.timer
+# The presets of Fedora and RHEL end with «disable *». An operator's own preset still comes first.
+mkdir -p %{buildroot}%{_unitdir}-preset
+printf 'enable %%s\n' %{services} >%{buildroot}%{_unitdir}-preset/85-trialboot.preset
 put 644 %{_tmpfilesdir} systemd/tmpfiles.d/trialboot.conf
 put 644 /usr/share/dbus-1/system.d packaging/dbus/org.trialboot1.conf
 put 644 /usr/share/bash-completion/completions packaging/completion/bash/trialboot
 put 644 /usr/share/fish/vendor_completions.d packaging/completion/fish/trialboot.fish
 put 644 /usr/share/zsh/site-functions packaging/completion/zsh/_trialboot
 put 644 %{_sysconfdir}/trialboot packaging/trialboot.toml
+put 644 /usr/share/trialboot packaging/10-upgrade.toml
 mkdir -p %{buildroot}%{_sysconfdir}/trialboot/checks.d/required.d \
     %{buildroot}%{_sysconfdir}/trialboot/checks.d/wanted.d \
     %{buildroot}%{_sysconfdir}/trialboot/notify.d
-for page in docs/man/*.[1-8]; do
-    put 644 "%{_mandir}/man${page##*.}" "$page"
+for section in 1 5 8; do
+    put 644 "%{_mandir}/man$section" docs/man/*."$section".gz
 done
 
 put 755 %{ours} packaging/boot/* packaging/dpkg/package-hook packaging/dpkg/package-notice packaging/dnf/dnf5-hook
@@ -97,27 +107,20 @@ put 755 %{ours}/watchdog packaging/watchdog/trialboot-watchdog
 put 755 /usr/lib/dracut/modules.d/90trialboot-watchdog packaging/watchdog/90trialboot-watchdog/*.sh
 put 755 %{_sysconfdir}/grub.d packaging/grub/09_trialboot
 put 644 %{_sysconfdir}/default/grub.d packaging/grub/trialboot.cfg
-put 644 %{python3_sitelib}/dnf-plugins packaging/dnf/trialboot.py
+put 644 %{ours}/dnf packaging/dnf/trialboot.py
 put 644 %{_sysconfdir}/dnf/libdnf5-plugins/actions.d packaging/dnf/trialboot.actions
 mkdir -p %{buildroot}%{_sysconfdir}/motd.d
 ln -s /run/trialboot/motd %{buildroot}%{_sysconfdir}/motd.d/trialboot
 put 755 /usr/lib/systemd/system-shutdown packaging/kexec/trialboot-kexec
 put 755 /usr/lib/kernel/install.d packaging/kernel-install/*.install
 
-python3 -m compileall -q -s %{buildroot} \
-    %{buildroot}%{python3_sitelib}/trialboot %{buildroot}%{python3_sitelib}/dnf-plugins
-
 %files
 %license LICENSE
 %doc README.md CHANGELOG.md docs/operations/*.md packaging/grafana/trialboot.json packaging/kubernetes/fleet.yaml packaging/prometheus/*.yml systemd/trialboot-operator-checks.service.d.example packaging/examples
 %{_bindir}/trialboot
 %{_sbindir}/trialbootd
-%{python3_sitelib}/trialboot
-%dir %{python3_sitelib}/dnf-plugins
-%dir %{python3_sitelib}/dnf-plugins/__pycache__
-%{python3_sitelib}/dnf-plugins/trialboot.py
-%{python3_sitelib}/dnf-plugins/__pycache__/trialboot.*
 %{_unitdir}/*
+%{_unitdir}-preset/85-trialboot.preset
 %{_tmpfilesdir}/trialboot.conf
 %{_mandir}/man?/trialboot*
 %{ours}
@@ -128,6 +131,7 @@ python3 -m compileall -q -s %{buildroot} \
 /usr/share/bash-completion/completions/trialboot
 /usr/share/dbus-1/system.d/org.trialboot1.conf
 /usr/share/fish/vendor_completions.d/trialboot.fish
+/usr/share/trialboot
 /usr/share/zsh/site-functions/_trialboot
 %{_sysconfdir}/motd.d/trialboot
 %dir %{_sysconfdir}/trialboot
@@ -153,12 +157,29 @@ fi
 exit 0
 
 %post
+# Two builds of one version have the same timestamps, so old bytecode would count as current.
+find %{ours}/modules -name __pycache__ -prune -exec rm -rf {} + || :
+%{ours}/set-up-python || :
+%{ours}/selinux-labels add || :
+# A removal or a downgrade has moved it aside.
+if [ -e /var/lib/trialboot/10-upgrade.toml ] && [ ! -e %{old_answer} ]; then
+    mkdir -p /etc/trialboot/trialboot.d && mv /var/lib/trialboot/10-upgrade.toml %{old_answer}
+fi
 systemd-tmpfiles --create trialboot.conf >/dev/null 2>&1 || :
 if [ "$1" -eq 1 ]; then
     systemctl --no-reload preset %{services} >/dev/null 2>&1 || :
 fi
 if [ -d /run/systemd/system ]; then
     systemctl daemon-reload >/dev/null 2>&1 || :
+fi
+if [ "$1" -eq 1 ] && [ -d /run/systemd/system ]; then
+    for unit in %{started}; do
+        ! systemctl --quiet is-enabled "$unit" 2>/dev/null || systemctl start --no-block "$unit" || :
+    done
+    # Wait for the daemon, but not for ever for the kubelet or k3s, after which it is ordered.
+    ! systemctl --quiet is-enabled trialbootd.service 2>/dev/null ||
+        timeout 20 systemctl start trialbootd.service ||
+        systemctl start --no-block --job-mode=ignore-dependencies trialbootd.service || :
 fi
 # A drop-in survives a removal, and may arm this host again.
 if [ "$1" -eq 1 ]; then
@@ -172,17 +193,42 @@ if [ "$1" -eq 1 ]; then
 fi
 exit 0
 
-# An upgrade applies no presets: enable the units that 0.1.0 or 0.2.0 lacked, if the daemon is
-# enabled.
+# This also runs at a downgrade, before %%preun moves the file aside again.
 %triggerun -- trialboot < 0.3.0
+if [ ! -e %{old_answer} ] && install -D -m 644 /usr/share/trialboot/10-upgrade.toml %{old_answer}; then
+    echo "trialboot: may-reboot keeps saying yes on a held or recovered node, as before 0.3.0:"
+    echo "trialboot: may_reboot.without_change is set in %{old_answer}"
+fi
+exit 0
+
+# An upgrade applies no presets, and earlier releases had none: if the daemon is enabled, enable the
+# other units too. They start at the next boot.
+%triggerpostun -- trialboot < 0.4.0
 ! systemctl --quiet is-enabled trialbootd.service 2>/dev/null ||
-    systemctl --no-reload enable trialboot-ask.service trialboot-take.service \
-        trialboot-drill.service trialboot-mark.service >/dev/null 2>&1 || :
+    systemctl --no-reload --preset-mode=enable-only preset %{services} >/dev/null 2>&1 || :
+exit 0
+
+# Python or dnf4 may have moved to another folder.
+%triggerin -- python3, python3-dnf, trialboot-libs
+%{ours}/set-up-python || :
+exit 0
+
+%triggerpostun -- trialboot-libs
+[ ! -x %{ours}/set-up-python ] || %{ours}/set-up-python || :
+exit 0
+
+# Earlier releases owned the path of the link to the dnf4 plugin, so their removal deletes it.
+%posttrans
+%{ours}/set-up-python || :
 exit 0
 
 # Stop the daemon first, so that nothing arms the boot loader again, then give the boot loader back
 # to the host. This is idempotent. A failure is reported and never blocks the removal.
 %preun
+# Releases before 0.4.0 refuse this file's key. At a downgrade the command is the older one already.
+if [ -e %{old_answer} ] && { [ "$1" -eq 0 ] || trialboot --version 2>/dev/null | grep -q ' 0\.[123]\.'; }; then
+    install -d -m 700 /var/lib/trialboot && mv %{old_answer} /var/lib/trialboot/
+fi
 [ "$1" -eq 0 ] || exit 0
 if [ -d /run/systemd/system ]; then
     systemctl --no-reload disable --now %{services} >/dev/null 2>&1 || :
@@ -196,9 +242,8 @@ fi
 # systemd-boot's partition may just be unmounted, while the default in its variables is still ours.
 if [ ! -e /boot/grub/grub.cfg ] && [ ! -e /boot/trialboot ] && [ ! -e /efi/trialboot ] &&
     [ ! -e /boot/efi/trialboot ] && [ ! -e /var/lib/trialboot/decision.json ]; then
-    exit 0
-fi
-if ! timeout 600 /usr/bin/python3 -I -B -m trialboot.workers.uninstall; then
+    :
+elif ! timeout 600 %{interpreter} -I -B -m trialboot.workers.uninstall; then
     echo "trialboot: the boot loader could not be given back to the host." >&2
     echo "trialboot: GRUB: «grub2-editenv - list» tells, as trialboot_admin_saved, what was saved before." >&2
     echo "trialboot: «grub2-editenv - unset saved_entry», «grub2-editenv - unset next_entry», remove" >&2
@@ -210,6 +255,8 @@ if ! timeout 600 /usr/bin/python3 -I -B -m trialboot.workers.uninstall; then
     echo "trialboot: GRUB with boot entries, and systemd-boot: remove the file" >&2
     echo "trialboot: trialboot-known-good.conf from loader/entries." >&2
 fi
+%{ours}/selinux-labels remove || :
+%{ours}/set-up-python --remove || :
 exit 0
 
 %postun
@@ -252,8 +299,11 @@ DPKG_FRONTEND_LOCKED='' DPKG_HOOK_ACTION=rpm-trigger \
     %{ours}/package-hook dpkg-begin </dev/null >/dev/null 2>&1 || :
 exit 0
 
+# This one runs after all scriptlets. A kernel's may have set the default without kernel-install,
+# or kernel-install may have stopped before our last plugin.
 %transfiletriggerin -- /usr/lib/firmware /usr/lib/modules /lib/firmware /lib/modules /boot
 [ -x %{ours}/package-hook ] || exit 0
+/usr/lib/kernel/install.d/21-trialboot-default.install add >/dev/null 2>&1 || :
 DPKG_FRONTEND_LOCKED='' DPKG_HOOK_ACTION=rpm-trigger \
     %{ours}/package-hook dpkg-end </dev/null >/dev/null 2>&1 || :
 exit 0

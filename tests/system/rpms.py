@@ -1,5 +1,7 @@
 """Small rpm packages, a repository of them, and a Debian root that is run by dnf and rpm."""
 
+import atexit
+import functools
 import hashlib
 import shutil
 import tempfile
@@ -8,14 +10,18 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from tests.system import rpmreleases
 from tests.system.madeonce import made_once
 from tests.system.packages import Installed
 from tests.vm import command
 from tests.vm.image import cache
+from tests.vm.node import REPOSITORY
 
 # dnf4 and dnf5 by the suite that has it, each with a place that distributions keep rpm's database.
 DNF: Final[Mapping[str, str]] = {"bookworm": "dnf", "sid": "dnf5"}
 DATABASE: Final[Mapping[str, str]] = {"bookworm": "/usr/lib/sysimage/rpm", "sid": "/var/lib/rpm"}
+RELEASE: Final[Mapping[str, str]] = {"bookworm": "rhel-10-epel", "sid": "fedora-43"}
+"""The distribution whose packages a root offers: rpm's database knows nothing of Debian's."""
 VERSIONS: Final = ("1.0", "2.0", "3.0", "4.0")
 PLACE: Final = "/srv/rpms"
 # Files that decide what the scriptlets of a toy do, made and removed by a test.
@@ -23,13 +29,6 @@ FAIL: Final = "/var/lib/toy-fails"
 KILL: Final = "/var/lib/toy-kills"
 TRIGGERED: Final = "/var/log/toy-triggers"
 _REPOSITORY = f"[toys]\nname=toys\nbaseurl=file://{PLACE}\ngpgcheck=0\n"
-# What Debian's packages give, told to rpm: its database knows nothing of them.
-_GIVEN = (
-    *("/bin/sh", "/usr/bin/sh", "/usr/bin/python3", "dbus", "systemd = 300", "python3 = 3.14"),
-    *("kmod-libs = 34", "libzstd = 1.5"),
-    *("python3-dbus = 9", "python3-prometheus_client = 9", "python3-psutil = 99"),
-    *("python3-pyroute2 = 9", "python3-pyyaml = 9", "python3-systemd = 999"),
-)
 
 
 @dataclass(frozen=True)
@@ -73,7 +72,7 @@ def toys() -> tuple[Toy, ...]:
     """List all packages. Each is there in all versions."""
     log = f"echo VERSION >>{TRIGGERED}"
     return (
-        Toy("toy-system", tags=[f"Provides: {', '.join(_GIVEN)}"]),
+        Toy("toy-system", tags=["Requires: system-release"]),
         Toy("toy-plain", files=["/usr/share/toy/plain"]),
         Toy(
             "kernel-core",
@@ -100,14 +99,24 @@ def file_name(name: str, version: str) -> str:
     return f"{PLACE}/noarch/{name}-{version}-1.noarch.rpm"
 
 
-def lay(place: Path, suite: str, package: Path) -> None:
-    """Put the toys and our package into a root, as the only repository that its dnf knows."""
+@functools.cache
+def our_package() -> Path:
+    """Return the rpm of this checkout; each process builds it once."""
+    folder = tempfile.mkdtemp(prefix="trialboot-rpm-")
+    atexit.register(shutil.rmtree, folder, ignore_errors=True)
+    return Path(command.output(REPOSITORY / "packaging/build-rpm", folder, timeout=600).strip())
+
+
+def lay(place: Path, suite: str, package: Path, release: str = "") -> None:
+    """Put the toys, a release's packages and ours into a root, as the only repository of dnf."""
     key = hashlib.sha256(Path(__file__).read_bytes()).hexdigest()[:16]
     shutil.copytree(made_once(f"rpms-{key}", _build), place / PLACE[1:])
+    rpmreleases.build(release or RELEASE[suite], place / PLACE[1:] / "release")
     shutil.copy(package, place / PLACE[1:])
     command.output("createrepo_c", "--quiet", place / PLACE[1:])
     host = RpmHost(place, suite)
     host.write("/etc/rpm/macros", f"%_dbpath {DATABASE[suite]}\n")
+    host.write("/usr/lib/systemd/system-preset/99-default-disable.preset", "disable *\n")
     host.write("/etc/yum.repos.d/toys.repo", _REPOSITORY)
     # Debian's dnf5 has it enabled and fails after each transaction without createrepo_c.
     host.write("/etc/dnf/libdnf5-plugins/local.conf", "[main]\nname=local\nenabled=0\n")

@@ -10,8 +10,6 @@ from tests.system import roots, rpms
 from tests.system.conftest import Lend, templates
 from tests.system.packages import SPOOL, STARTED_BY_BOOT, STARTED_BY_OTHERS, units
 from tests.system.rpms import FAIL, KILL, TRIGGERED, RpmHost, file_name
-from tests.vm import command
-from tests.vm.node import REPOSITORY
 from trialboot.core.facts import Package
 from trialboot.core.packages.halfinstalled import half_installed
 from trialboot.core.packages.note import leader_of
@@ -25,17 +23,11 @@ RUN = ["begin", "end"]
 
 
 @pytest.fixture(scope="session")
-def rpm_package(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    build = REPOSITORY / "packaging/build-rpm"
-    return Path(command.output(build, tmp_path_factory.mktemp("rpm"), timeout=600).strip())
-
-
-@pytest.fixture(scope="session")
-def without(rpm_package: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lend]:
+def without(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lend]:
     """Give a suite's root with the toys and our package at hand, nothing of ours installed."""
 
     def prepare(place: Path, suite: str) -> None:
-        rpms.lay(place, suite, rpm_package)
+        rpms.lay(place, suite, rpms.our_package())
         RpmHost(place, suite).dnf("install", "toy-system-1.0")
 
     yield from templates(tmp_path_factory.mktemp("without"), roots.root, prepare)
@@ -87,7 +79,7 @@ def installed(host: RpmHost) -> set[Package]:
 # --- our own package ----------------------------------------------------------------------------
 
 
-def test_our_package_is_whole_and_its_services_follow_the_preset(host: RpmHost) -> None:
+def test_our_package_is_whole_and_enables_its_units_under_disable_all(host: RpmHost) -> None:
     assert host.rpm("--verify", "trialboot") == ""
     assert host.run("trialboot", "--version").startswith("trialboot 0.")
     assert units(host) == {"enabled": STARTED_BY_BOOT, "static": STARTED_BY_OTHERS}
@@ -108,7 +100,14 @@ def test_our_package_is_reinstalled_over_itself(host: RpmHost) -> None:
     host.dnf("reinstall", "trialboot")
     assert host.notes()[0].event == "begin"
     assert host.rpm("--verify", "trialboot") == ""
+    assert host.run("trialboot", "--version").startswith("trialboot 0.")
     assert "enabled" in host.run("systemctl", "is-enabled", "trialbootd.service")
+
+
+def test_our_package_follows_the_preset_of_an_operator(bare: RpmHost, host: RpmHost) -> None:
+    bare.write("/etc/systemd/system-preset/50-own.preset", "disable trialboot-metrics.socket\n")
+    bare.dnf("install", "trialboot")
+    assert units(bare)["enabled"] == units(host)["enabled"] - {"trialboot-metrics.socket"}
 
 
 # --- dnf ----------------------------------------------------------------------------------------
@@ -254,6 +253,25 @@ def test_bare_rpm_tells_by_triggers(host: RpmHost, name: str) -> None:
     assert (first, set(rest)) == ("dpkg-begin", {"dpkg-end"})
     host.rpm("--erase", name)
     assert set(host.actions()) == {"rpm-trigger"}
+
+
+def test_bare_rpm_installs_firmware_in_a_boot_of_the_known_good(host: RpmHost) -> None:
+    kept = "/usr/lib/trialboot/kept/0123/firmware"
+    host.write(f"{kept}/toy/nic.bin", "kept\n")
+    script = f"""
+        set -e
+        mkdir -p /usr/lib/firmware
+        mount --bind /usr /usr
+        echo trialboot.firmware={kept} >/run/cmdline
+        mount --bind /run/cmdline /proc/cmdline
+        rootmnt=/. sh /usr/lib/trialboot/initramfs/scripts/trialboot
+        grep -qx kept /usr/lib/firmware/toy/nic.bin
+        sh /usr/lib/trialboot/uncover
+        rpm --nosignature --install {file_name("linux-firmware", "1.0")}
+    """
+    host.run("sh", "-c", script)
+    assert host.read("/usr/lib/firmware/toy/nic.bin") == "1.0\n"
+    assert host.read(f"{kept}/toy/nic.bin") == "kept\n"
 
 
 def test_bare_rpm_tells_nothing_of_other_files(host: RpmHost) -> None:

@@ -104,7 +104,7 @@ _OUR_ACTIONS_SINCE: Final = (5, 2, 10)
 def knows_our_actions(version: str) -> bool:
     """Return whether this version of dnf5's actions plugin knows all words of our file.
 
-    With an older version, `goal_resolved` makes every run of dnf5 fail.
+    One word that it does not know makes every run of dnf5 fail.
     """
     return (
         tuple(int(part) for part in version.split(".") if part.isdecimal()) >= _OUR_ACTIONS_SINCE

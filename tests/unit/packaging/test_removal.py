@@ -23,6 +23,8 @@ def before_removal(root: Path, name: str, release: str) -> tuple[int, str, str]:
     text = (ROOT / name).read_text(encoding="utf-8")
     if name == SPEC:
         text = text.partition("\n%preun\n")[2].partition("\n%postun\n")[0]
+        text = text.replace("%{interpreter}", "/usr/bin/python3")
+        text = re.sub(r"%{ours}/\S+", ":", text)
     assert text.count(RELEASE) == 1
     text = text.replace(RELEASE, f"{root}/release").replace("/boot/efi/", "/boot-efi/")
     for place in STANDS_THERE:

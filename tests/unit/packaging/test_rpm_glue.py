@@ -70,7 +70,6 @@ def test_the_actions_use_no_option_newer_than_the_oldest_plugin() -> None:
     lines = (ROOT / "packaging/dnf/trialboot.actions").read_text().splitlines()
     actions = [line.split(":", 4) for line in lines if not line.startswith("#")]
     assert [[callback, command] for callback, *_, command in actions] == [
-        ["goal_resolved", f"{OURS}/package-hook uncover"],
         ["pre_transaction", f"{OURS}/dnf5-hook begin"],
         ["post_transaction", f"{OURS}/dnf5-hook end"],
     ]
@@ -211,11 +210,10 @@ Item = collections.namedtuple("Item", "action_name name epoch version release ar
 class Base: pass
 base = Base()
 base.conf = Base()
-base.conf.installroot, base.conf.downloadonly = {root!r}, False
+base.conf.installroot = {root!r}
 base.transaction = [Item(*words) for words in {items!r}]
 plugin = trialboot.Trialboot(base, None)
 print("begun")
-plugin.resolved()
 plugin.pre_transaction()
 if {ends!r}:
     plugin.transaction()
@@ -251,19 +249,6 @@ def test_the_plugin_is_written_for_old_pythons_and_needs_nothing_but_dnf() -> No
     assert named | taken == {
         *("atexit", "os", "subprocess", "tempfile", "dnf", "contextlib", "pathlib")
     }
-
-
-@pytest.mark.parametrize(
-    ("root", "items", "first"), [("/", PLAN, ["uncover"]), ("/image", PLAN, []), ("/", [], [])]
-)
-def test_dnf4_uncovers_the_firmware_before_it_tests_a_transaction(
-    place: Place, root: str, items: list[_Item], first: list[str]
-) -> None:
-    calls = place.folder / "calls"
-    calls.touch()
-    write_program(place.folder / "package-hook", f'echo "$1" >>{calls}')
-    _dnf4(place, items, root=root)
-    assert calls.read_text().split()[:1] == first
 
 
 def test_dnf4_tells_its_plan_and_its_end(place: Place) -> None:
@@ -346,9 +331,9 @@ def test_rpm_triggers_watch_both_spellings_and_cannot_fail() -> None:
 
 def test_every_scriptlet_of_the_package_ends_well() -> None:
     spec = (ROOT / "packaging/rpm/trialboot.spec").read_text()
-    scriptlets = spec[spec.index("\n%post\n") :].split("\n%")
+    scriptlets = re.split(r"\n%(?!{)", spec[spec.index("\n%post\n") :])
     bodies = [part.partition("\n")[2] for part in scriptlets if part.strip()]
-    assert len(bodies) == 7
+    assert len(bodies) == 11
     for body in bodies:
         commands = [line for line in body.splitlines() if line and not line.startswith("#")]
         assert commands[-1] == "exit 0"
@@ -359,7 +344,7 @@ def test_an_upgrade_enables_the_units_that_are_new_as_the_daemon_is(
     tmp_path: Path, state: str
 ) -> None:
     text = (ROOT / "packaging/rpm/trialboot.spec").read_text(encoding="utf-8")
-    script = text.partition("\n%triggerun -- trialboot < 0.3.0\n")[2].partition("\n\n")[0]
+    script = text.partition("\n%triggerpostun -- trialboot < 0.4.0\n")[2].partition("\n\n")[0]
     said = tmp_path / "said"
     is_enabled = "true" if state == "enabled" else "false"
     write_program(
@@ -368,6 +353,4 @@ def test_an_upgrade_enables_the_units_that_are_new_as_the_daemon_is(
     )
     assert run(DASH, "-c", script, PATH=f"{tmp_path}:/usr/bin:/bin") == (0, "", "")
     assert said.exists() is (state == "enabled")
-    assert state == "disabled" or {*said.read_text().split()[2:]} == {
-        f"trialboot-{name}.service" for name in ("ask", "take", "drill", "mark")
-    }
+    assert state == "disabled" or "--preset-mode=enable-only preset" in said.read_text()

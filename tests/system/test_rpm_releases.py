@@ -1,0 +1,121 @@
+"""dnf resolves our package against what each rpm distribution offers, and it runs on that."""
+
+import os
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.system import roots, rpms
+from tests.system.packages import STARTED_BY_BOOT, units
+from tests.system.rpms import RpmHost
+from tests.vm import command
+from tests.vm.node import REPOSITORY
+
+PYTHON = "/usr/lib/trialboot/python/bin/python3"
+PLUGIN = "/usr/lib/python3/dist-packages/dnf-plugins/trialboot.py"
+OLD_ANSWER = "/etc/trialboot/trialboot.d/10-upgrade.toml"
+# The files of an earlier release that an upgrade meets.
+OLD_SPEC = f"""\
+Name: trialboot
+Version: VERSION
+Release: 1
+Summary: an earlier release
+License: none
+BuildArch: noarch
+AutoReqProv: no
+%description
+%install
+cd %{{buildroot}}
+install -D /dev/null .{PLUGIN}
+install -D /dev/null usr/bin/trialboot
+printf '#!/bin/sh\\necho trialboot VERSION\\n' >usr/bin/trialboot
+install -D -m 644 -t usr/lib/systemd/system {REPOSITORY}/systemd/trialbootd.service
+%files
+{PLUGIN}
+/usr/bin/trialboot
+/usr/lib/systemd/system/trialbootd.service
+"""
+LIBRARIES = ("dbus.mainloop.glib", "prometheus_client", "psutil", "pyroute2", "systemd.journal")
+
+
+@pytest.fixture
+def host(release: str, tmp_path: Path) -> Iterator[RpmHost]:
+    """A root with dnf 4, whose repository has the packages of a release, and ours."""
+    with roots.copy(roots.root("bookworm"), tmp_path / "host") as place:
+        rpms.lay(place, "bookworm", rpms.our_package(), release)
+        yield RpmHost(place, "bookworm")
+
+
+@pytest.mark.parametrize("release", ["rhel-9-epel", "amazon-2023", "rhel-10"])
+def test_release_without_the_libraries_asks_for_trialboot_libs(host: RpmHost) -> None:
+    code, said = host.try_dnf("install", "system-release", "trialboot")
+    assert code == 1
+    assert "trialboot-libs" in said
+
+
+@pytest.mark.parametrize("release", ["fedora-43"])
+def test_upgrade_of_python_connects_the_modules_and_the_plugin_again(host: RpmHost) -> None:
+    host.dnf("install", "system-release", "trialboot")
+    host.run("rm", "-r", "/usr/lib/trialboot/python/lib", PLUGIN)
+    host.dnf("reinstall", "python3")
+    assert host.run("trialboot", "--version").startswith("trialboot 0.")
+    assert host.exists(PLUGIN)
+    assert list(host.place.glob("usr/lib/trialboot/modules/trialboot/daemon/__pycache__/*.pyc"))
+
+
+@pytest.mark.parametrize("release", ["rhel-10-epel"])
+@pytest.mark.parametrize(("version", "keeps_answer"), [("0.2.0", True), ("0.3.0", False)])
+def test_upgrade_from_a_release_enables_all_units(
+    host: RpmHost, tmp_path: Path, version: str, keeps_answer: bool
+) -> None:
+    (tmp_path / "old.spec").write_text(OLD_SPEC.replace("VERSION", version))
+    defines = ("--define", f"_topdir {tmp_path}", "--define", f"_rpmdir {host.place}/root")
+    command.output("rpmbuild", "-bb", "--quiet", *defines, tmp_path / "old.spec")
+    old = f"/root/noarch/trialboot-{version}-1.noarch.rpm"
+    host.dnf("install", "system-release", old)
+    host.run("systemctl", "enable", "trialbootd.service")
+    host.dnf("upgrade", "trialboot")
+    assert units(host)["enabled"] == STARTED_BY_BOOT
+    assert (host.place / PLUGIN[1:]).is_symlink()
+    assert host.exists(OLD_ANSWER) is keeps_answer
+    host.dnf("downgrade", old)
+    assert not host.exists(OLD_ANSWER)
+
+
+@pytest.fixture(scope="module")
+def python_3_12() -> Path:
+    """The folder of a Python 3.12, the version that RHEL 9 and Amazon Linux 2023 both offer."""
+    pyenv = Path(os.environ.get("PYENV_ROOT") or Path.home() / ".pyenv")
+    found = sorted(pyenv.glob("versions/3.12.*"))
+    if not found:
+        pytest.skip("pyenv has no Python 3.12")
+    return found[-1]
+
+
+@pytest.fixture(scope="module")
+def libs_package(python_3_12: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    build = (REPOSITORY / "packaging/build-rpm-libs", python_3_12 / "bin/python3.12")
+    return Path(command.output(*build, tmp_path_factory.mktemp("libs"), timeout=900).strip())
+
+
+@pytest.mark.long
+@pytest.mark.skipif(os.uname().machine != "x86_64", reason="the releases list x86-64's libraries")
+@pytest.mark.parametrize("release", ["rhel-9-epel", "amazon-2023"])
+def test_trialboot_libs_replaces_the_python_and_libraries_of_the_system(
+    host: RpmHost, libs_package: Path, python_3_12: Path
+) -> None:
+    shutil.copy(python_3_12 / "bin/python3.12", host.place / "usr/bin")
+    skipped = shutil.ignore_patterns("site-packages", "test", "config-*", "pkgconfig")
+    shutil.copytree(python_3_12 / "lib", host.place / "usr/lib", True, skipped, dirs_exist_ok=True)
+    shutil.copy(libs_package, host.place / "root/libs.rpm")
+    host.dnf("install", "system-release", "trialboot", "/root/libs.rpm")
+    assert host.rpm("--verify", "trialboot", "trialboot-libs") == ""
+    host.run("rm", "-r", "/usr/bin/python3", "/usr/lib/python3")
+    modules = (*LIBRARIES, "yaml", "trialboot.daemon.process", "trialboot.workers.verify")
+    program = f"import sys, {', '.join(modules)}; print(sys.version, dbus.__file__)"
+    said = host.run(PYTHON, "-I", "-c", program)
+    assert said.startswith("3.12.")
+    assert "/usr/lib/trialboot/libs/dbus/" in said
+    assert host.run("trialboot", "--version").startswith("trialboot 0.")
