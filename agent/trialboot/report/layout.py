@@ -13,30 +13,22 @@ Color only repeats what a word says. All text is sanitized here, so callers pass
 Text in «these quotes» is never broken, and is printed in plain quotes.
 
 The kubectl plugin contains this module, so it imports only the standard library, `core.plaintext`
-and `core.regex`. The library rich would do the same, but importing its console and table takes
+and `wrapping`. The library rich would do the same, but importing its console and table takes
 46 ms (rich 15.0), and `trialboot status` takes 65 ms in all.
 """
 
 import os
 import sys
-import textwrap
 from collections.abc import Callable, Iterable, Sequence
 from enum import Enum
 from typing import Final, NamedTuple, TextIO, TypeAlias
 
 from trialboot.core.plaintext import one_line, with_plain_quotes
-from trialboot.core.regex import regex
+from trialboot.report.wrapping import WIDTH, fill
 
-WIDTH: Final = 80
-"""The width of the console, and of a terminal that does not report its own."""
 _GAP: Final = "  "
 _NARROWEST: Final = 24
 """A last cell with less room than this moves below its row, unless it fits."""
-_UNBREAKABLE: Final = regex(r"«[^»]*»|→ ")
-"""Text that is never broken: a command, so that it can be copied, and an arrow with its target."""
-_FINGERPRINT_IN_PATH: Final = regex(r"(?<=/)([0-9a-f]{12})[0-9a-f]{52}(?=/)")
-"""A boot set's fingerprint in a path, which is shortened to a glob: its first digits and `*`."""
-_NO_BREAK_SPACE: Final = "\N{NO-BREAK SPACE}"
 
 
 class Tone(Enum):
@@ -229,24 +221,3 @@ def _length(cell: Toned) -> int:
 
 def _paint(text: str, code: str, style: Style) -> str:
     return f"\x1b[{code}m{text}\x1b[m" if style.color and code and text else text
-
-
-def fill(text: str, width: int, *, first: str = "", others: str = "", most: int = 0) -> list[str]:
-    """Wrap a text between words, with these margins; with `most`, cut it after that many lines.
-
-    A name that is longer than a line, such as a path, stays whole.
-    """
-    if len(first + text) <= width:
-        return [first + text] if text else []
-    short = _FINGERPRINT_IN_PATH.sub(r"\1*", text)
-    lines = textwrap.wrap(
-        _UNBREAKABLE.sub(lambda found: found[0].replace(" ", _NO_BREAK_SPACE), short),
-        max(width, len(first) + 2, len(others) + 2),  # room for the placeholder
-        initial_indent=first,
-        subsequent_indent=others,
-        break_long_words=False,
-        break_on_hyphens=False,
-        max_lines=most or None,
-        placeholder=" …",
-    )
-    return [line.replace(_NO_BREAK_SPACE, " ") for line in lines]

@@ -12,8 +12,8 @@ from trialboot.report.following import (
     waits_for_fleet,
     waits_for_one_shot,
 )
-from trialboot.report.layout import WIDTH, fill
 from trialboot.report.summary import is_worse
+from trialboot.report.wrapping import WIDTH, fill
 
 MAX_NOTICE: Final = 4
 """The maximum number of lines. The scripts that print the notice stop after one more."""

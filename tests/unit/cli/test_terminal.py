@@ -14,7 +14,7 @@ import pytest
 
 from tests.unit.screens.reader import Terminal, as_nobody
 from trialboot.cli.terminal import log, print_lines
-from trialboot.report.layout import fill
+from trialboot.report.wrapping import fill
 
 LONG: Final = (
     "  - this node keeps what it had promised; if it does not, see «trialboot why --json»"
