@@ -278,7 +278,7 @@ def _recovered(state: Mapping[str, Any]) -> Situation:
         fleet = "; other nodes wait for that" if state.get("fleet") else ""
         return Situation(ATTENTION, text, f"{when} try the change again{fleet}", _RETRY)
     brought = state.get("brought") or {}  # older states lack it, or its advice
-    todo, command = brought.get("advice", "update or remove what failed"), WHY
+    todo, command = brought.get("advice", "install a newer version of what failed"), WHY
     if f"«{brought.get('undo')}»" in todo:
         todo, command = todo.replace(f"«{brought['undo']}»", "this command"), brought["undo"]
     return Situation(RECOVERED, f"{_ended(state)}; back on {back}", todo, command)
