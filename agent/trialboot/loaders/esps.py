@@ -12,10 +12,11 @@ from trialboot.core.facts import Unknown
 from trialboot.core.loaders.efi import LoadOption, Partition
 from trialboot.core.loaders.espimages import Image, image_in, image_of, partition_of
 from trialboot.host.door import Host
-from trialboot.host.mounts import Mount, block_size, device_kind, mount_of, udev_words
+from trialboot.host.mounts import Mount, block_size, device_kind, device_name, mount_of, udev_words
 from trialboot.host.raid import ArrayMember, members_below
 from trialboot.loaders.boot_files import known_mounts
 from trialboot.loaders.firmware_entries import read_order, read_started
+from trialboot.loaders.found_disks import read_twin
 from trialboot.loaders.systemd_boot_files import ESP_OR_BOOT
 
 _AT_END: Final = frozenset({"1.0", "0.90"})
@@ -138,6 +139,16 @@ def read_esps(host: Host) -> list[Esp]:
         Esp(mount, () if isinstance(partitions, Unknown) else partitions)
         for mount, partitions in found
     ]
+
+
+def with_twin(host: Host, esp: Esp) -> Esp:
+    """Add the partition with the same serial number, if there is one: each boot mounts either."""
+    twin = read_twin(host, esp.mount.place)
+    if not twin:
+        return esp
+    number = host.path(f"/sys/class/block/{device_name(twin)}/dev").read_text("ascii").strip()
+    found = _partition_on(host, number)
+    return esp if isinstance(found, Unknown) else Esp(esp.mount, (*esp.partitions, found))
 
 
 def esp_of(option: LoadOption, esps: Sequence[Esp]) -> Esp | None:

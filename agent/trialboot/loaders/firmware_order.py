@@ -4,11 +4,11 @@ from collections.abc import Iterator, Sequence
 from itertools import takewhile
 
 from trialboot.core.doctor.examined import BootOrder
-from trialboot.core.loaders.efi import ACTIVE, partition_name
-from trialboot.core.loaders.espimages import is_grub
+from trialboot.core.loaders.efi import ACTIVE, LoadOption, partition_name
+from trialboot.core.loaders.espimages import Image, is_grub
 from trialboot.host.door import Host
 from trialboot.loaders.boot_files import is_there
-from trialboot.loaders.esps import Esp, esp_of, read_esps
+from trialboot.loaders.esps import Esp, esp_of, find_image, read_esps, with_twin
 from trialboot.loaders.firmware_entries import FirmwareEntry, read_order, read_started
 
 
@@ -21,7 +21,7 @@ def read_boot_order(host: Host) -> BootOrder | None:
         started = read_started(host)
         if started is None:
             return None
-        order, esps = list(read_order(host)), read_esps(host)
+        order, esps = list(read_order(host)), [with_twin(host, esp) for esp in read_esps(host)]
         numbers = [entry.number for entry in order]
     except OSError:
         return None
@@ -65,7 +65,20 @@ def _other_grubs(
             is_other = option.partition != started.option.partition and is_there(host, device)
         else:
             path = f"{esp.mount.place}{option.file}"
-            is_same = esp == own and option.file.lower() == started.option.file.lower()
+            is_same = esp == own and _is_same_loader(host, esp, option, started.option)
             is_other = not is_same and is_there(host, path)
         if is_other:
             yield entry
+
+
+def _is_same_loader(host: Host, esp: Esp, one: LoadOption, other: LoadOption) -> bool:
+    """Return whether two entries of an ESP lead to one loader.
+
+    shim's fallback starts the installed loader, and puts a new entry for it first in the order.
+    """
+    if one.file.lower() == other.file.lower():
+        return True
+    first, second = (
+        find_image(host, esp.mount.place, e, (), esp.partitions) for e in (one, other)
+    )
+    return isinstance(first, Image) and first == second

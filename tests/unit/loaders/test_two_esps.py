@@ -152,3 +152,18 @@ def test_doctor_leaves_the_network_first_in_the_boot_order(tmp_path):
     assert row is not None
     assert "rescue system" in row.remedy
     assert "efibootmgr" not in row.remedy
+
+
+@pytest.mark.parametrize("mounted", ESPS)
+@pytest.mark.parametrize("started", [2, 3, 4], ids=["removable path", "whole disk", "new entry"])
+def test_doctor_accepts_the_entry_that_the_fallback_of_shim_adds(tmp_path, mounted, started):
+    server = Server(tmp_path, mounted)
+    server.node.write("/dev/disk/by-partuuid/03020100-0504-0706-0809-0a0b0c0d0e0f", "")
+    added = LoadOption(description="ubuntu", partition=ESP, file="/EFI/ubuntu/shimx64.efi")
+    server.firmware.put("Boot0003", format_option(LoadOption(description="UEFI Misc Device")))
+    server.firmware.put("Boot0004", format_option(added))
+    server.firmware.put("BootOrder", format_order([4, 3, 2]))
+    server.firmware.put("BootCurrent", format_number(started))
+    order = read_boot_order(server.node.host)
+    assert order is not None
+    assert against_order(order) is None
