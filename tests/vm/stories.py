@@ -297,7 +297,7 @@ def nic_disk(
 
     def live(node: Node) -> None:
         node.boot()
-        node.write("/etc/systemd/network/50-toynic.network", _TOYNIC)
+        node.write("/etc/systemd/network/50-toynic.network", TOYNIC_NETWORK)
         node.exec(load, timeout=600)
         node.reboot()
         node.exec("ip -br link show toynic0")
@@ -307,7 +307,7 @@ def nic_disk(
     return kept_disk("nic", image, package, say, live, recipe=load)
 
 
-_TOYNIC = """\
+TOYNIC_NETWORK = """\
 [Match]
 Name=toynic0
 [Link]
