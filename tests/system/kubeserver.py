@@ -45,6 +45,7 @@ subjectAltName = IP:127.0.0.1, IP:{SERVER}, IP:10.96.0.1, DNS:kubernetes
 MANIFEST: Final = Path(__file__).parents[2] / "packaging/kubernetes/fleet.yaml"
 _SECONDS: Final = 300.0
 """The most that a start takes, or one command, on a machine that is busy with others."""
+_CLOSED: Final = (ConnectionError, ssl.SSLEOFError)
 _ALONE: Final = (
     "--bind-address=127.0.0.1",
     "--external-hostname=localhost",
@@ -99,7 +100,7 @@ class KubeServer:
         every = {"Content-Type": "application/json", **(headers or {})}
         try:
             return self._exchange(method, path, sent, every)
-        except ConnectionError:  # the server has ended a connection that was idle
+        except _CLOSED:  # the server has ended a connection that was idle
             return self._exchange(method, path, sent, every)
 
     def _exchange(self, method: str, path: str, *sent: Any) -> tuple[int, Any]:
@@ -109,7 +110,7 @@ class KubeServer:
             self.line.request(method, path, *sent)
             answer = self.line.getresponse()
             text = answer.read().decode()
-        except ConnectionError:
+        except _CLOSED:
             self.line.close()
             raise
         is_one = text.startswith("{") and "\n{" not in text

@@ -1,5 +1,5 @@
 ---
-# Installs trialboot on Debian nodes, gives them the same settings and arms them, one at a time.
+# Installs trialboot on nodes with apt or dnf, gives them the same settings and arms them in turn.
 # Nothing is rebooted. Run it again for new nodes and for new settings.
 - name: Install trialboot and arm it
   hosts: "{{ nodes | default('nodes') }}"
@@ -7,16 +7,48 @@
   max_fail_percentage: 0
   become: true
   gather_facts: false
+  vars:
+    pattern: "{{ 'trialboot_*_all.deb' if debian.stat.exists else 'trialboot-[0-9]*.noarch.rpm' }}"
+    beside: "{{ query('ansible.builtin.fileglob', playbook_dir ~ '/' ~ pattern) }}"
   tasks:
+    - name: Find out whether the node is of Debian's family
+      ansible.builtin.stat:
+        path: /etc/debian_version
+        get_checksum: false
+      register: debian
+
+    - name: Check that there is one package for this node
+      ansible.builtin.assert:
+        that: package is defined or beside | length == 1
+        fail_msg: "Set «package», or put exactly one {{ pattern }} beside this play."
+        quiet: true
+
     - name: Copy the package
       ansible.builtin.copy:
-        src: "{{ package }}"
-        dest: /var/cache/trialboot.deb
+        src: "{{ package if package is defined else beside | first }}"
+        dest: /var/cache/trialboot.{{ 'deb' if debian.stat.exists else 'rpm' }}
         mode: "0644"
 
-    - name: Install it
+    - name: Install it with apt
       ansible.builtin.apt:
         deb: /var/cache/trialboot.deb
+      when: debian.stat.exists
+
+    - name: Copy the libraries that the distribution lacks
+      ansible.builtin.copy:
+        src: "{{ libraries }}"
+        dest: /var/cache/trialboot-libs.rpm
+        mode: "0644"
+      when: libraries is defined and not debian.stat.exists
+
+    - name: Install it with dnf
+      ansible.builtin.dnf:
+        name: >-
+          {{ ['/var/cache/trialboot.rpm']
+          + (['/var/cache/trialboot-libs.rpm'] if libraries is defined else []) }}
+        # The files come from the operator's own machine, and are not signed.
+        disable_gpg_check: true
+      when: not debian.stat.exists
 
     - name: Make the folder for settings
       ansible.builtin.file:
@@ -41,6 +73,12 @@
       register: set
       changed_when: "'nothing to do' not in set.stdout + set.stderr"
 
+    - name: Serve the metrics on all addresses, or only on loopback
+      ansible.builtin.command: trialboot doctor --{{ 'set' if metrics | bool else 'unset' }} metrics
+      register: served
+      changed_when: "'nothing to' not in served.stdout + served.stderr"
+      when: metrics is defined
+
     - name: Ask what it does now
       ansible.builtin.command: trialboot status --json
       register: before
@@ -50,6 +88,13 @@
       ansible.builtin.command: trialboot arm
       changed_when: (before.stdout | from_json).mode != 'armed'
 
+# The first verdict takes a minute or more, so the nodes wait for it together.
+- name: Wait for the first known-good
+  hosts: "{{ nodes | default('nodes') }}"
+  max_fail_percentage: 0
+  become: true
+  gather_facts: false
+  tasks:
     - name: Wait until what runs is its known-good
       ansible.builtin.command: trialboot status --json
       register: status

@@ -1,5 +1,5 @@
 ---
-# Upgrades Debian nodes and reboots those whose next boot changes, in batches: one node, another
+# Upgrades nodes and reboots those whose next boot changes, in batches: one node, another
 # one, a tenth, and then half of them at a time. The play stops if a node does not prove its change.
 - name: Upgrade nodes
   hosts: "{{ nodes | default('nodes') }}"
@@ -8,10 +8,27 @@
   become: true
   gather_facts: false
   tasks:
-    - name: Upgrade the packages
+    - name: Find out whether the node is of Debian's family
+      ansible.builtin.stat:
+        path: /etc/debian_version
+        get_checksum: false
+      register: debian
+      tags: packages
+
+    - name: Upgrade the packages with apt
       ansible.builtin.apt:
         upgrade: dist
         update_cache: true
+      when: debian.stat.exists
+      tags: packages
+
+    - name: Upgrade the packages with dnf
+      ansible.builtin.dnf:
+        name: "*"
+        state: latest
+        update_only: true
+        update_cache: true
+      when: not debian.stat.exists
       tags: packages
 
     - name: Wait until nothing speaks against a reboot

@@ -33,7 +33,7 @@ def control_plane(folder: Path, switch: Switch) -> Iterator[KubeServer]:
         "--audit-log-maxsize=1000",
     )
     with ExitStack() as stack:
-        server = stack.enter_context(kube_server(folder, switch, options))
+        server = stack.enter_context(kube_server(folder, switch, options, with_board=False))
         alone = (f"--kubeconfig={server.admin_config}", "--leader-elect=false", "--secure-port=0")
         controllers = (
             *alone,

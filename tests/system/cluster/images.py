@@ -17,7 +17,7 @@ from typing import Final
 
 import pytest
 
-from tests.system import kubeserver, roots
+from tests.system import ansible, helm, kubeserver, roots
 from tests.system.cluster import nodes
 from tests.system.madeonce import made_once
 from tests.vm import command
@@ -59,18 +59,22 @@ def layers() -> dict[str, Path]:
 def _make(root: Path, folder: Path) -> None:
     folder.mkdir()
     programs = kubeserver.programs()
-    with tempfile.TemporaryDirectory() as name:
-        scratch = Path(name)
+    with tempfile.TemporaryDirectory() as temporary:
+        scratch = Path(temporary)
         (scratch / "pause.c").write_text(_PAUSE)
         command.output("gcc", "-static", "-s", "-o", scratch / "pause", scratch / "pause.c")
         _pack(folder / "pause.tar", {"/pause": (scratch / "pause").read_bytes()})
         with roots.copy(root, scratch / "debian") as debian:
             for program in ("coredns", "kube-proxy"):
                 shutil.copy(programs / program, debian / "usr/bin")
+            # Debian's build cannot discover targets in Kubernetes.
+            kubeserver.fetch(("prometheus",), ("prometheus",), scratch)
+            shutil.copy(scratch / "prometheus", debian / "usr/bin")
             busybox = dict(_with_libraries(debian, "/usr/bin/busybox"))
             page = {"/www/index.html": b"It works.\n", "/usr/bin/timeout": "busybox"}
             _pack(folder / "busybox.tar", busybox | page)
-            _pack(folder / "coredns.tar", dict(_with_libraries(debian, "/usr/bin/coredns")))
+            for name in ("coredns", "prometheus"):
+                _pack(folder / f"{name}.tar", dict(_with_libraries(debian, f"/usr/bin/{name}")))
             _pack(folder / "kube-proxy.tar", busybox | _kube_proxy(debian))
 
 
@@ -109,6 +113,6 @@ def _pack(layer: Path, files: Mapping[str, bytes | str]) -> None:
 
 if __name__ == "__main__":
     try:
-        print(*layers().values(), sep="\n")
+        print(*layers().values(), helm.program(3), helm.program(4), ansible.tools(), sep="\n")
     except pytest.skip.Exception as skipped:
         print(f"tests.system.cluster.images: {skipped}")

@@ -1,4 +1,4 @@
-"""The cluster's nodes: containers with trialboot, containerd, the kubelet and a bridge CNI."""
+"""The cluster's nodes: containers with containerd, the kubelet and a bridge CNI."""
 
 import json
 import shutil
@@ -18,6 +18,7 @@ from tests.system.switch import Switch
 _PACKAGES: Final = (
     *roots.BASE,
     *("containerd", "runc", "containernetworking-plugins", "python3-grpcio", "busybox"),
+    "python3-apt",  # for Ansible, which would fetch it
 )
 _FILES: Final = Path(__file__).with_name("root")
 _CONTRACT_SECONDS: Final = 30.0
@@ -32,19 +33,19 @@ def debian() -> Path:
 
 
 @contextmanager
-def template(package: Path, folder: Path) -> Iterator[Path]:
-    """Lend an armed node that was never switched on, with trialboot from a package's file."""
+def template(folder: Path) -> Iterator[Path]:
+    """Lend a node that was never switched on, and has no trialboot yet."""
     with roots.copy(debian(), folder / "installed") as installed:
-        shutil.copy(package, installed / "srv/trialboot.deb")
         shutil.copy(kubeserver.programs() / "kubelet", installed / "usr/bin")
         toys.lay(installed)
         Installed(installed).apt("update")
-        Installed(installed).apt("install", "/srv/trialboot.deb")
-        Installed(installed).notes()
-        Installed(installed).hasten("contract", _CONTRACT_SECONDS)
-        write(installed, "etc/trialboot/trialboot.d/armed.toml", 'mode = "armed"\n')
         with clusternode.bootable(installed, folder, _FILES) as place:
             yield place
+
+
+def hasten(node: Node) -> None:
+    """Make the trialboot of a node learn its contract sooner."""
+    Installed(node.place).hasten("contract", _CONTRACT_SECONDS)
 
 
 def number_of(name: str) -> int:

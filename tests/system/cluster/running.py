@@ -12,6 +12,7 @@ from tests.fakes import kured
 from tests.system import toys
 from tests.system.cluster import images, nodes
 from tests.system.cluster.controlplane import control_plane
+from tests.system.cluster.laptop import Laptop, commands_of_manual, laptop
 from tests.system.cluster.registry import Registry
 from tests.system.clusternode import TOOLS, Node
 from tests.system.kubeserver import KubeServer
@@ -24,9 +25,8 @@ STEADY: Final = "n4"
 _WORKLOADS: Final = Path(__file__).with_name("workloads.yaml")
 _BOARD: Final = "/api/v1/namespaces/trialboot-system/configmaps/trialboot-fleet"
 _MERGE: Final = {"Content-Type": "application/merge-patch+json"}
-_ON_EACH_NODE: Final = ("kube", "agent", "keeper")
+_ON_EACH_NODE: Final = ("kube", "agent", "keeper", "kured")
 """The first words of the names of the DaemonSets' pods, and of the static one."""
-_PAUSES: Final = 7
 _LOOK_SECONDS: Final = 1.0
 
 
@@ -34,7 +34,12 @@ class Cluster:
     """Nodes by their names, their API server and registry, and what was seen, in its order."""
 
     def __init__(
-        self, folder: Path, server: KubeServer, registry: Registry, members: dict[str, Node]
+        self,
+        folder: Path,
+        server: KubeServer,
+        registry: Registry,
+        members: dict[str, Node],
+        administrator: Laptop,
     ) -> None:
         self.folder = folder
         self.server = server
@@ -47,6 +52,9 @@ class Cluster:
         self._started = time.monotonic()
         self._known: dict[str, str] = {}
         self._kernels = 0
+        self._laptop = administrator
+        self._drained: dict[str, tuple[str, bool]] = {}
+        """Of each node that kured has rebooted: its last container, and if a trial was armed."""
 
     def wait(self, what: str, good: Callable[[], object], *, timeout: float = 240) -> None:
         """Let time pass until it is so. A node that has gone down boots what GRUB chooses."""
@@ -69,8 +77,6 @@ class Cluster:
     def wait_until_settled(self) -> None:
         """Wait until all pods are ready, and each node has learned its contract with them."""
         self.wait("all pods are ready", self.all_pods_are_ready)
-        members = self.nodes.values()
-        self.wait("all have a known-good", lambda: all(n.state().get("pinned") for n in members))
         # The first verification began before the pods were there, and has not learned them.
         since = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
         pending = set(self.nodes)
@@ -99,6 +105,12 @@ class Cluster:
         return False
 
     # --- what people do
+
+    def type(self, line: str) -> str:
+        """Run a line of shell on the administrator's machine, and return its output."""
+        said = self._laptop.type(line)
+        self.note(f"$ {line}")
+        return said
 
     def new_release(self) -> str:
         """Name a kernel that is newer than all before."""
@@ -143,8 +155,8 @@ class Cluster:
             lambda: all(self.nodes[name].boots > before[name] for name in names),
         )
 
-    # What kured does as the page «On a whole cluster» sets it up: the commands are those of the
-    # page. Its lock is the caller, who lets one node go at a time.
+    # kured's pods run with our values, but without kured: these methods do what it would do. Its
+    # lock is the caller, who lets one node go at a time.
 
     def wait_for_sentinel(self, name: str) -> None:
         """Wait until a reboot of the node is safe, and would try a change."""
@@ -154,22 +166,26 @@ class Cluster:
     def reboot_by_kured(self, name: str) -> None:
         """Wait until the sentinel wants it; then cordon, drain, and order the reboot."""
         self.wait_for_sentinel(name)
+        is_armed = self.nodes[name].state()["phase"] == "armed"
+        self._drained[name] = self._kured_container(name), is_armed
+        self.patch(f"/api/v1/nodes/{name}?fieldManager=kured", {"spec": {"unschedulable": True}})
         self.drain(name)
         self.reboot(name)
 
     def start_kured(self, name: str) -> None:
-        """Wait until kured's pod would start on the node, and uncordon it as kured does."""
-        # What its first container waits for is run up to its pause.
-        *shell, script = kured.first_container()
-        words = (*shell, f"sleep() {{ exit {_PAUSES}; }}; {script}")
-
-        def starts() -> bool:
-            code, said = self.nodes[name].machine.try_run(words)
-            assert code in {0, _PAUSES}, said
-            return code == 0
-
-        self.wait(f"{name}: kured starts", starts)
+        """Wait until the init container lets kured start, and uncordon the node as kured does."""
+        before, was_trial = self._drained.pop(name)
+        self.wait(f"{name}: kured starts", lambda: self._kured_container(name) not in {"", before})
+        if was_trial:
+            assert self.nodes[name].state()["phase"] not in {"trial", "condemned"}
+            assert not self.is_cordoned(name), "the init container has left the cordon to kured"
         self.uncordon(name)
+
+    def _kured_container(self, name: str) -> str:
+        """Return the id of kured's container on a node; empty unless it is reported to run."""
+        (pod,) = (pod for pod in self.pods(name) if pod["metadata"]["name"].startswith("kured-"))
+        (status,) = pod["status"]["containerStatuses"]
+        return str(status["containerID"]) if "running" in status["state"] else ""
 
     # --- what can be seen
 
@@ -271,7 +287,7 @@ def _condition(found: dict[str, Any], kind: str) -> tuple[str, str]:
 def cluster(
     package: Path, folder: Path, *, names: Sequence[str] = (*TRYING, STEADY), tunnel: bool = True
 ) -> Iterator[Cluster]:
-    """Start a cluster whose armed nodes have trialboot from a package; its pods are yet to come.
+    """Start a cluster, and set trialboot up on it by the commands of the manual.
 
     With ``tunnel`` the pods of different nodes talk through VXLAN, otherwise by plain routes.
     """
@@ -281,7 +297,7 @@ def cluster(
         registry.start()
         stack.callback(registry.stop)
         server = stack.enter_context(control_plane(folder, switch))
-        original = stack.enter_context(nodes.template(package, folder / "template"))
+        original = stack.enter_context(nodes.template(folder / "template"))
         members = {}
         for name in names:
             others = [other for other in names if other != name]
@@ -289,8 +305,10 @@ def cluster(
                 original, folder / name, server, switch, others=others, tunnel=tunnel
             )
             members[name] = stack.enter_context(node)
-        made = Cluster(folder, server, registry, members)
-        made.set_board(soak="0")
+        administrator = stack.enter_context(
+            laptop(folder / "laptop", package, server, switch, members.values())
+        )
+        made = Cluster(folder, server, registry, members, administrator)
         made.wait(
             "all nodes have registered",
             lambda: len(made.get("/api/v1/nodes")["items"]) == len(names),
@@ -302,4 +320,9 @@ def cluster(
             lambda: all(made.condition(name, "Ready")[0] == "True" for name in names),
         )
         server.kubectl("apply", "--filename", _WORKLOADS)
+        for line in commands_of_manual():
+            print(made.type(line))
+        made.set_board(soak="0")
+        for node in members.values():
+            nodes.hasten(node)
         yield made

@@ -1,0 +1,109 @@
+"""The administrator's machine: the files of a release, Helm, Ansible and kubectl.
+
+Its commands run in the cluster's network, and see no settings of this machine.
+"""
+
+import os
+import re
+import shutil
+import subprocess
+import threading
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager
+from functools import partial
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from typing import Final
+
+from tests.fakes import kured
+from tests.fakes.folder import write
+from tests.system import ansible, helm
+from tests.system.clusternode import Node
+from tests.system.kubeserver import KubeServer
+from tests.system.switch import Switch
+from trialboot import __version__
+
+_ROOT: Final = Path(__file__).parents[3]
+_MANUAL: Final = _ROOT / "docs/operations/cluster.md"
+_KURED: Final = Path(__file__).with_name("kured")
+_HOSTS: Final = """\
+[nodes:vars]
+ansible_connection=test
+ansible_become=false
+ansible_pipelining=true
+ansible_python_interpreter=/usr/bin/python3
+[nodes]
+"""
+_SECONDS: Final = 900.0
+"""The most that one command takes, on a machine that is busy with others."""
+
+
+def commands_of_manual() -> list[str]:
+    """Return each command of the page «On a whole cluster», with its continuation lines joined."""
+    script = "".join(re.findall(r"(?s)```sh\n(.*?)```", _MANUAL.read_text(encoding="utf-8")))
+    lines = re.sub(r"\\\n\s*", "", script).splitlines()
+    return [line for line in lines if line and not line.startswith("#")]
+
+
+class Laptop:
+    """A home folder, and a shell in the folder of the release."""
+
+    def __init__(self, home: Path, server: KubeServer) -> None:
+        self.release = home / "release"
+        self._enter = server.enter
+        folders = (home / ".local/bin", helm.program(4).parent, server.programs, ansible.tools())
+        self._environment = {
+            "PATH": os.pathsep.join((*map(str, folders), "/usr/sbin:/usr/bin:/sbin:/bin")),
+            "HOME": str(home),
+            "LANG": "C.UTF-8",
+            "KUBECONFIG": str(server.admin_config),
+            "ANSIBLE_CONNECTION_PLUGINS": str(home / "connections"),
+        }
+        for folder in (self.release, folders[0]):
+            folder.mkdir(parents=True)
+
+    def type(self, line: str) -> str:
+        """Run a line of shell, which must succeed, and return its output."""
+        done = subprocess.run(
+            (*self._enter, "sh", "-ec", line),
+            env=self._environment,
+            cwd=self.release,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=_SECONDS,
+        )
+        assert done.returncode == 0, f"$ {line}\n{done.stdout}{done.stderr}"
+        return done.stdout
+
+
+@contextmanager
+def laptop(
+    home: Path, package: Path, server: KubeServer, switch: Switch, nodes: Collection[Node]
+) -> Iterator[Laptop]:
+    """Lend a laptop with what the manual requires before its first command."""
+    made = Laptop(home, server)
+    shutil.copy(package, made.release / f"trialboot_{__version__}_all.deb")
+    for file in (ansible.EXAMPLES / "install.yml", kured.VALUES):
+        shutil.copy(file, made.release)
+    made.type(f"helm package '{helm.CHART}'")
+    made.type(f"'{_ROOT}/packaging/build-kubectl-plugin' kubectl-trialboot")
+    write(made.release, "hosts.ini", _HOSTS + "".join(f"{node.name}\n" for node in nodes))
+    ansible.connect(home, nodes)
+    made.type(f"helm package --destination ~/charts '{_KURED}' && helm repo index ~/charts")
+    with _served(home / "charts", switch) as url:
+        made.type(f"helm repo add kubereboot {url}")
+        yield made
+
+
+@contextmanager
+def _served(folder: Path, switch: Switch) -> Iterator[str]:
+    """Serve a folder on the loopback of the switch, and yield its address."""
+    handler = partial(SimpleHTTPRequestHandler, directory=str(folder))
+    with switch.do(partial(ThreadingHTTPServer, ("127.0.0.1", 0), handler)) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            yield f"http://127.0.0.1:{server.server_port}"
+        finally:
+            server.shutdown()
