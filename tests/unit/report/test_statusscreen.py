@@ -141,7 +141,11 @@ def test_answer_of_the_fleet_decides_the_headline(answer: Answer, headline: str)
             "dpkg -r a",
             ["To do: this command undoes it", "Run: dpkg -r a"],
         ),
-        (None, "apt-get remove a", ["To do: install a newer version of what failed", "More: trialboot why"]),
+        (
+            None,
+            "apt-get remove a",
+            ["To do: install a newer version of what failed", "More: trialboot why"],
+        ),
     ],
     ids=["kernel", "undo", "state of 0.3.0"],
 )
