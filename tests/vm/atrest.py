@@ -21,7 +21,7 @@ export PATH=/usr/sbin:/usr/bin:/sbin:/bin
 mountpoint -q /proc || mount -t proc proc /proc
 mountpoint -q /sys || mount -t sysfs sysfs /sys
 mount -o remount,rw /
-mount -a -t ext2,ext4,vfat
+mount -a -t ext2,ext3,ext4,vfat
 (set -eux
 {script}
 )

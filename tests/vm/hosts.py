@@ -1,6 +1,7 @@
 """The hosts of the matrix: how each is laid out, and its disks, installed once and kept.
 
-``python3 -m tests.vm.hosts`` names them; with names, it makes their disks now.
+``python3 -m tests.vm.hosts`` names them; with names, it makes their disks now, for each release in
+TRIALBOOT_GUESTS.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from tests.vm import image as images
 from tests.vm.errors import InfrastructureError
 from tests.vm.image import Image, cache, kept
 from tests.vm.machine import Extra, Firmware, Hardware, Machine
-from tests.vm.releases import USUAL
+from tests.vm.releases import USUAL, chosen
 
 LAYOUTS = Path(__file__).parent / "layouts"
 _PLACE = "/root/layout"
@@ -85,6 +86,12 @@ _HOSTS = (
     Host(name="separate-boot", told="GRUB, BIOS, /boot of its own", disks=1),
     Host(
         name="ubuntu-forms", told="GRUB, BIOS, NVMe, a menu in Ubuntu's forms", disks=1, nvme=True
+    ),
+    Host(
+        name="rented",
+        told="shim and GRUB, UEFI, RAID1, two plain ESPs, Ubuntu's forms",
+        firmware="uefi",
+        disks=2,
     ),
     Host(name="encrypted", told="GRUB, BIOS, LUKS2 root, plain /boot", disks=1),
 )
@@ -176,6 +183,7 @@ def _run_layout(host: Host, machine: Machine, step: str) -> None:
 
 if __name__ == "__main__":
     for wanted in sys.argv[1:]:
-        print(disks(HOSTS[wanted], images.build()) or images.build().disk, flush=True)
+        for built in map(images.build, chosen()):
+            print(disks(HOSTS[wanted], built) or built.disk, flush=True)
     if not sys.argv[1:]:
         print(*(f"{each.name:19} {each.told}" for each in _HOSTS), sep="\n")

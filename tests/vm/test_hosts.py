@@ -21,6 +21,7 @@ _BOOT = {
     "mdraid-uefi-end": ("ext4", "raid1"),
     "mdraid-end": ("ext4", "raid1"),
     "mdraid-plain": ("ext4", "raid1"),
+    "rented": ("ext3", "raid1"),
     "lvm": ("ext4", "lvm"),
     "btrfs": ("btrfs", "part"),
 }

@@ -3,7 +3,7 @@
 # together from, in a throw-away root of it with a compiler. The last three are patterns of the kernels
 # (releases.py); the next one comes from the suite NEWER.
 #   /parts/repo     a flat package repository: kernels and unattended-upgrades as Debian made them,
-#                   and toy firmware
+#                   toy firmware, and toynic for the next kernel unless that comes from sid
 #   /parts/extra    packages the image installs but must not offer (the old kernel, sid's linux-base)
 #   /parts/toynic.ko    unless the compiler is of another architecture
 #   /parts/kernels      "old", "usual" or "next", and the release, a line
@@ -68,6 +68,29 @@ build_module() {
     make -C /module "RELEASE=$usual"
     strip --strip-debug /module/toynic.ko
     cp /module/toynic.ko /parts/toynic.ko
+    # The headers of sid's kernel need a compiler that Debian 12 lacks.
+    [ "$newer" = sid ] || package_next_module
+}
+
+package_next_module() {
+    say "building toynic for $next"
+    INITRD=No apt-get install -q -y --no-install-recommends -t "$newer" "linux-headers-$next"
+    make -C "/lib/modules/$next/build" M=/module clean
+    make -C /module "RELEASE=$next"
+    tree=/tmp/toy-modules
+    mkdir -p "$tree/DEBIAN" "$tree/lib/modules/$next/updates"
+    strip --strip-debug -o "$tree/lib/modules/$next/updates/toynic.ko" /module/toynic.ko
+    cat > "$tree/DEBIAN/control" <<CONTROL
+Package: toynic-modules-$next
+Version: 1.0
+Architecture: $architecture
+Maintainer: trialboot tests <root@localhost>
+Depends: linux-image-$next
+Description: driver of the toynic network device
+CONTROL
+    printf '%s\n' '#!/bin/sh' "exec depmod $next" > "$tree/DEBIAN/postinst"
+    chmod 755 "$tree/DEBIAN/postinst"
+    dpkg-deb --root-owner-group -b "$tree" /parts/repo/
 }
 
 # toy_firmware VERSION CONTENT: as Ubuntu's linux-firmware does, it renews every initrd.

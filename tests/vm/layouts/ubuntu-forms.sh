@@ -13,18 +13,27 @@ lay_out() {
 
 configure() {
     fstab "$NEW0-part1" / ext4 errors=remount-ro
-    for script in 00_header 10_linux; do
-        in_target dpkg-divert --quiet --local --rename --add \
-            --divert "/usr/local/share/$script" "/etc/grub.d/$script"
-    done
+    add_retry
+    divert 10_linux
+    menu_script > "$TARGET/etc/grub.d/10_linux"
+    chmod 755 "$TARGET/etc/grub.d/10_linux"
+}
+
+# divert SCRIPT: moves a script of GRUB's to /usr/local/share.
+divert() {
+    in_target dpkg-divert --quiet --local --rename --add --divert "/usr/local/share/$1" "/etc/grub.d/$1"
+}
+
+# The menu's second try, with an initrd, and the unit that belongs to it.
+add_retry() {
+    divert 00_header
     # After the environment block was read, and before its one-shot is; once.
     sed '0,/^if .*GRUB_BUTTON_CMOS_ADDRESS/ {
         /^if .*GRUB_BUTTON_CMOS_ADDRESS/i cat /usr/local/share/retry.cfg
     }' "$TARGET/usr/local/share/00_header" > "$TARGET/etc/grub.d/00_header"
     [ "$(grep -c retry.cfg "$TARGET/etc/grub.d/00_header")" = 1 ]
     retry > "$TARGET/usr/local/share/retry.cfg"
-    menu_script > "$TARGET/etc/grub.d/10_linux"
-    chmod 755 "$TARGET/etc/grub.d/00_header" "$TARGET/etc/grub.d/10_linux"
+    chmod 755 "$TARGET/etc/grub.d/00_header"
     unit > "$TARGET/etc/systemd/system/grub-initrd-fallback.service"
     in_target systemctl enable grub-initrd-fallback.service
 }
