@@ -118,7 +118,10 @@ def _build(root: Path, parts: Path, draft: Path) -> None:
 def _write_disk(tools: Path, draft: Path) -> None:
     """Write `disk.raw` from the tree in `root`: GRUB, and XFS for /boot and for the rest."""
     (draft / "root/boot").rename(draft / "boot")
-    (draft / "root/boot").mkdir()
+    # mkfs.xfs would open the devices; the kernel makes its own.
+    shutil.rmtree(draft / "root/dev")
+    for name in ("boot", "dev"):
+        (draft / "root" / name).mkdir()
     grub, raw = draft / "boot/grub2/i386-pc", draft / "disk.raw"
     table = b"".join(
         disklayout._partition(0x83, start, size, active=name == "boot")
