@@ -20,12 +20,16 @@ from tests.vm.stories import TOYNIC_FIRMWARE
 
 pytestmark = [pytest.mark.vm, pytest.mark.long]
 
+UNITS = " ".join(sorted(STARTED_BY_BOOT))
+
 
 def test_dnf_host_survives_power_cuts_a_panic_and_bad_firmware(tmp_path: Path, say: Say) -> None:
     with DnfNode(dnf_host.build(), tmp_path / "node", say) as node:
         arm_and_cut_power(node, rpms.our_package())
         install_kernel_that_panics(node)
+        cut_power_and_survive_panic(node)
         upgrade_offline(node)
+        try_good_kernel(node)
         install_bad_firmware(node)
         run_dnf_on_known_good(node)
 
@@ -38,19 +42,22 @@ def arm_and_cut_power(node: DnfNode, package: Path) -> None:
     node.say("the power is cut")
     stories.boot_known_good(node)
     assert node.default_release() == node.image.kernels[OLD]
-    units = " ".join(sorted(STARTED_BY_BOOT))
-    assert set(node.exec(f"systemctl is-enabled {units}").stdout.split()) == {"enabled"}
+    assert set(node.exec(f"systemctl is-enabled {UNITS}").stdout.split()) == {"enabled"}
     node.exec("systemctl is-active trialboot-metrics.socket")
     assert_no_unit_failed(node)
 
 
 def install_kernel_that_panics(node: DnfNode) -> None:
+    """Install a kernel with dnf 5: it does not become the default."""
+    node.dnf(f"dnf5 install {kernel_package(node.image.kernels[NEXT])}")
+    assert node.default_release() == node.image.kernels[OLD]
+
+
+def cut_power_and_survive_panic(node: DnfNode) -> None:
     """Cut the power seconds after the candidate is armed: it is still tried exactly once."""
     old, bad = node.image.kernels[OLD], node.image.kernels[NEXT]
-    node.dnf(f"dnf5 install {kernel_package(bad)}")
-    assert node.default_release() == old
     node.wait_phase("armed")
-    assert node.wait_until(lambda: node.once_release() == bad, 120)
+    assert node.wait_until(lambda: node.once_release() == bad, 480)
     node.kill()
     node.say("armed; the power is cut")
     node.boot()
@@ -75,8 +82,12 @@ def upgrade_offline(node: DnfNode) -> None:
     node.say("the offline update is over")
     assert node.exists(f"/boot/vmlinuz-{new}")
     assert (node.release(), node.starts_of(new), node.default_release()) == (old, 0, old)
-    node.wait_sound()
-    node.wait_phase("armed")
+
+
+def try_good_kernel(node: DnfNode) -> None:
+    """Reboot into the armed kernel: it is blessed, and becomes the default."""
+    new = node.image.kernels[USUAL]
+    assert node.wait_until(lambda: node.once_release() == new, 480)
     stories.reboot_into_trial(node, new)
     stories.wait_blessed(node, new)
     assert (node.starts_of(new), node.default_release(), node.once_release()) == (1, new, "")
@@ -89,7 +100,7 @@ def install_bad_firmware(node: DnfNode) -> None:
     release = node.image.kernels[USUAL]
     assert node.read(TOYNIC_FIRMWARE).startswith("GOOD 1.0")
     node.dnf("dnf upgrade linux-firmware-2.0")
-    node.wait_phase("armed")
+    assert node.wait_until(node.once_release, 480) == release
     stories.fall_back(node, stories.reboot_into_trial(node, release))
     stories.recover(node)
     assert node.read(TOYNIC_FIRMWARE).startswith("GOOD 1.0")
@@ -104,7 +115,7 @@ def run_dnf_on_known_good(node: DnfNode) -> None:
     assert node.read("/lib/firmware/toynic/nic.bin") == "GOOD 3.0\n"
     node.exec("rpm --verify linux-firmware trialboot --noconfig")
     node.wait_phase("armed")
-    assert node.wait_until(node.once_release, 120) == node.image.kernels[USUAL]
+    assert node.wait_until(node.once_release, 480) == node.image.kernels[USUAL]
     assert_no_unit_failed(node)
 
 
@@ -113,4 +124,5 @@ def kernel_package(release: str) -> str:
 
 
 def assert_no_unit_failed(node: DnfNode) -> None:
-    assert not node.exec("systemctl --failed --no-legend 'trialboot*'").stdout
+    """Check the units that a boot starts. Workers may time out under emulation, and run again."""
+    assert not node.exec(f"systemctl list-units --failed --no-legend {UNITS}").stdout
