@@ -63,7 +63,7 @@ def cut_power_and_survive_panic(node: DnfNode) -> None:
     node.boot()
     node.assert_runs(old)
     assert "trialboot.boot=" in node.command_line()
-    assert "sysrq triggered crash" in node.serial().lower()
+    assert "Kernel panic" in node.serial()
     stories.recover(node)
     assert [failed["release"] for failed in node.state()["condemned"]] == [bad]
     assert (node.starts_of(bad), node.default_release(), node.once_release()) == (1, old, "")

@@ -2,7 +2,7 @@
 
 It follows documentation and source: grub-core/commands/blscfg.c of
 https://github.com/rhboot/grub2, and grubby and kernel-install's 20-grub.install, which write the
-same environment block. It was not tried on a real host of that kind; `protection` reports that.
+same environment block. It has booted only with Debian's GRUB; `protection` reports that.
 """
 
 from collections.abc import Mapping
@@ -13,6 +13,7 @@ from typing import ClassVar, Final
 from trialboot.core.doctor.safety import ENVIRONMENT_BLOCK
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId, Unknown
+from trialboot.core.loaders.blscfg import padded_options
 from trialboot.core.loaders.grubwords import as_script
 from trialboot.core.loaders.keptboot import KeptBoot
 from trialboot.core.loaders.menu import GRUB_BLS, KNOWN_GOOD, SAVED, Menu, MenuEntry
@@ -50,7 +51,7 @@ _ENTRY: Final = f"/boot/{ENTRIES}/{KNOWN_GOOD}.conf"
 _MAX_LINKS: Final = 8
 """The maximum number of chained links to follow; real hosts have one, to the ESP."""
 _UNTRIED: Final = (
-    "GRUB with boot entries is written from its documentation and was not tried on a real host: "
+    "GRUB with boot entries was tested on Debian, and not on Fedora, RHEL or Amazon Linux: "
     "try a rollback by hand first"
 )
 _ORDER: Final = (
@@ -151,11 +152,12 @@ class GrubBls(Loader):
         if "$" in kept.command_line or "\n" in kept.command_line:
             raise LoaderError(f"versions of GRUB differ over «$» in: {kept.command_line}")
         boot = self._boot_for_grub()
+        files = [(key, boot + path.removeprefix("/boot")) for key, path in kept.named_files]
         lines = (
             f"title trialboot: known-good {kept.boot_set.release} (kept)",
             f"version {kept.boot_set.release}",
-            *(f"{key} {boot}{path.removeprefix('/boot')}" for key, path in kept.named_files),
-            f"options {options}",
+            *(f"{key} {path}" for key, path in files),
+            f"options {padded_options(dict(files)['linux'], options)}",
             "grub_users $grub_users",
             "grub_arg --unrestricted",
         )

@@ -1,11 +1,14 @@
 """GRUB with boot entries (Fedora, RHEL) written: its environment block, and a file of ours."""
 
+from dataclasses import replace
+
 import pytest
 
 from tests.unit.boot_hosts import FEDORA_NEW, FEDORA_OLD, MACHINE, controlled_fedora
 from tests.unit.loaders.asked import against, protection_of
 from tests.unit.loaders.machines import of_fedora
 from trialboot.core.errors import LoaderError
+from trialboot.core.loaders.blscfg import pairs_of
 from trialboot.core.loaders.grub import parse_environment
 from trialboot.core.loaders.menu import KNOWN_GOOD, wanted_entry
 from trialboot.core.words import Level
@@ -50,6 +53,17 @@ def test_the_known_good_is_a_file_of_ours_and_the_saved_entry(tmp_path):
     }
     wanted = wanted_entry(loader.state())
     assert wanted.entry.id == NEW
+
+
+@pytest.mark.parametrize("length", range(16))
+def test_entry_avoids_the_lengths_that_grub_2_14_misreads(tmp_path, length):
+    host = controlled_fedora(tmp_path, saved_entry=NEW)
+    kept = of_fedora(host).kept()
+    longer = replace(kept, words=(f"a={'b' * length}", *kept.words))
+    GrubBls(host.host).install(longer)
+    entry = dict(pairs_of((tmp_path / ENTRY).read_text()))
+    assert len(f"linux {entry['linux']} {entry['options']}\n") % 16
+    assert entry["options"].split() == longer.command_line.split()
 
 
 BTRFS = "23 22 8:2 / / rw - btrfs /dev/sda2 rw\n24 23 8:1 / /boot/efi rw - vfat /dev/sda1 rw\n"
@@ -132,7 +146,7 @@ def test_an_entry_that_grub_would_start_otherwise_is_taken_back(tmp_path):
 def test_it_says_that_it_is_untried(tmp_path):
     found = protection_of(GrubBls(controlled_fedora(tmp_path).host))
     assert found.level is Level.USERSPACE_ONLY
-    assert "not tried on a real host" in found.notes[0]
+    assert "not on Fedora, RHEL or Amazon Linux" in found.notes[0]
 
 
 def on_a_raid(host):

@@ -22,6 +22,8 @@ _PIECES: Final = regex(r"[~+]|[0-9]+|[A-Za-z]+")
 _LOWEST_FIRST: Final = ("~", "", "+")
 """Signs that sort below letters and numbers; the empty one is the end."""
 _REFERENCE: Final = regex(r"(\\?)\$(\w*) ?", re.ASCII)
+_ALLOCATION_UNIT: Final = 16
+"""GRUB's heap hands out multiples of this many bytes; of twice as many on 64-bit platforms."""
 _ROOT: Final = "(${root})"
 _MAY_BE_UNSET: Final = frozenset({"tuned_params", "tuned_initrd"})
 """RHEL's kernel packages use them even without tuned; GRUB drops a variable that is not set."""
@@ -44,6 +46,20 @@ def blscfg_entries(
             entry = replace(entry, doubt=doubt)
         entries += [entry] if entry else []
     return tuple(entries)
+
+
+def padded_options(kernel: str, options: str) -> str:
+    """Return an entry's options, with one more blank if GRUB 2.14 would misread them.
+
+    `bls_get_linux` of its commands/blsuki.c allocates one byte too few. If the command fills the
+    allocation exactly, its end is overwritten, and the kernel starts without its initrd.
+    """
+    command = f"linux {kernel} {options}\n".encode("utf-8", "surrogateescape")
+    if len(command) % _ALLOCATION_UNIT:
+        return options
+    # The last word is one of ours, so this blank is never inside quotes.
+    others, _, last = options.rpartition(" ")
+    return f"{others}  {last}"
 
 
 def version_of(name: str) -> list[list[tuple[int, int, str]]]:

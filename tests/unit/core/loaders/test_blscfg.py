@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.bls import EntryFile
-from trialboot.core.loaders.blscfg import blscfg_entries, version_of
+from trialboot.core.loaders.blscfg import blscfg_entries, padded_options, version_of
 from trialboot.core.loaders.menu import MenuEntry
 
 MACHINE = "6a9857a393724b7a981ebb5b8495b9ea"
@@ -189,3 +189,8 @@ def test_any_file_is_an_entry_or_none(files, value):
     given_files = [EntryFile(name=f"{n}.conf", text=f"linux {t}") for n, t in files.items()]
     found = blscfg_entries(given_files, {"kernelopts": value, "early_initrd": value})
     assert [entry.place for entry in found] == [(n,) for n in range(len(found))]
+
+
+def test_options_are_padded_only_if_the_command_fills_its_allocation() -> None:
+    assert padded_options("/k", "ro a=1") == "ro  a=1"
+    assert padded_options("/k", "ro a=12") == "ro a=12"
