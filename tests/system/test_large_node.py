@@ -1,0 +1,124 @@
+"""Each unit stays below its `MemoryMax` on a node of ten times the usual large size.
+
+The containers do not enforce the limit, so each Python process logs its peak when it exits.
+"""
+
+import re
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.fakes.folder import write
+from tests.system import roots
+from tests.system.clusternode import Node, furnished, running
+from tests.system.conftest import Lend
+from tests.system.packages import Installed
+from tests.system.switch import Switch
+from tests.system.toys import KERNELS
+from tests.vm.node import REPOSITORY
+
+pytestmark = pytest.mark.long
+
+NEW = KERNELS[1]
+POD_LINKS, ROUTES, FIRMWARE_FILES = 2500, 50_000, 40_000
+SETTINGS = """\
+mode = "armed"
+node.enabled = false
+[verify]
+minimum_settle_seconds = 0
+settle_seconds = 0
+interval_seconds = 1
+"""
+LOG_PEAK = """\
+import atexit, syslog
+def log():
+    unit = open("/proc/self/cgroup").read().split("/")[-1].strip()
+    peak = open("/proc/self/status").read().split("VmHWM:")[1].split()[0]
+    syslog.syslog(f"peak of {unit}: {peak}")
+atexit.register(log)
+"""
+NETWORK = """\
+[Unit]
+After=uplink.service
+Before=kubelet.service trialbootd.service
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+LimitNOFILE=65536
+ExecStart=ip netns add pods
+ExecStart=ip -batch /srv/network
+[Install]
+WantedBy=multi-user.target
+"""
+MEASURED = {
+    "trialbootd",
+    *(f"trialboot-{name}" for name in ("snapshot", "verify", "prove", "pin", "render", "take")),
+}
+
+
+def enlarge(place: Path) -> None:
+    """Give a node many pod links, and many static routes: each of those is a promise."""
+    links = (f"link add lxc{n:012x} up type veth peer e{n} netns pods" for n in range(POD_LINKS))
+    routes = (
+        f"route add 11.{n // 256}.{n % 256}.0/24 via 10.0.2.2 proto static" for n in range(ROUTES)
+    )
+    write(place, "srv/network", "\n".join((*links, *routes, "")))
+    write(place, "etc/systemd/system/large-network.service", NETWORK)
+    roots.chroot_run(place, ("systemctl", "enable", "large-network.service"))
+    write(place, "usr/lib/python3/dist-packages/log_peak.py", LOG_PEAK)
+    write(place, "usr/lib/python3/dist-packages/log_peak.pth", "import log_peak\n")
+
+
+def wait_until(node: Node, is_reached: Callable[[dict[str, Any]], object]) -> None:
+    """Wait for a state with an outlook that satisfies a condition."""
+    end = time.monotonic() + 300
+    while not ((state := node.state()).get("next") and is_reached(state)):
+        assert time.monotonic() < end, node.ask("status")[1]
+        time.sleep(1)
+
+
+def peaks(place: Path) -> dict[str, float]:
+    """Return the highest peak of each of our units, in MiB."""
+    journal = roots.chroot_run(
+        place, ("journalctl", "--directory=/var/log/journal", "--output=cat")
+    )
+    found = re.findall(r"peak of (trialboot[a-z-]*@?).*\.service: (\d+)", journal)
+    return {unit: int(size) / 1024 for unit, size in sorted(found, key=lambda row: int(row[1]))}
+
+
+def limit(unit: str) -> int:
+    """Return the `MemoryMax` of a unit, in MiB."""
+    text = (REPOSITORY / f"systemd/{unit}.service").read_text()
+    ((number, suffix),) = re.findall(r"(?m)^MemoryMax=(\d+)([MG])$", text)
+    return int(number) * {"M": 1, "G": 1024}[suffix]
+
+
+def test_units_stay_below_their_memory_limits(installed: Lend, tmp_path: Path) -> None:
+    with furnished(installed("bookworm"), tmp_path) as place, Switch() as switch:
+        write(place, "etc/trialboot/trialboot.toml", SETTINGS)
+        Installed(place).hasten("contract", 5.0)
+        enlarge(place)
+        with running(place, tmp_path, "n1", switch, 11) as node:
+            machine = node.machine
+            contracts = place / "var/lib/trialboot/contracts.json"
+            wait_until(node, lambda state: state["pinned"] and contracts.exists())
+            assert contracts.stat().st_size > 100 * ROUTES
+
+            # A large change is armed, and all promised routes are lost.
+            for number in range(FIRMWARE_FILES):
+                write(place, f"usr/lib/firmware/vendor{number % 200}/{number}.bin", str(number))
+            write(place, "etc/trialboot/trialboot.toml", f"{SETTINGS}deadline_seconds = 1\n")
+            machine.run(("ip", "route", "flush", "proto", "static"))
+            node.install(f"linux-image-{NEW}")
+            wait_until(node, lambda state: f"{FIRMWARE_FILES} firm" in state["next"]["sentence"])
+            wait_until(node, lambda state: state["phase"] == "armed" and state["next"]["once"])
+            wait_until(node, lambda state: (state["verdict"] or {}).get("outcome") == "worse")
+            node.shut_down(timeout=180)
+        measured = peaks(place)
+    rows = (f"{unit}: {size:.0f} of {limit(unit)} MiB" for unit, size in sorted(measured.items()))
+    print(*rows, sep="\n")
+    assert measured.keys() >= MEASURED
+    assert {unit: size for unit, size in measured.items() if size >= limit(unit)} == {}
