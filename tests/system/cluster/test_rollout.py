@@ -1,16 +1,46 @@
-"""Updates on a real cluster, with drains, kured's commands and the board."""
+"""Updates on a real cluster, with drains, kured's commands, the board and kubectl."""
+
+import json
+import re
 
 import pytest
 
 from tests.system import toys
 from tests.system.cluster import faults
-from tests.system.cluster.running import TRYING, Cluster
+from tests.system.cluster.running import TRYING, Cluster, is_ready
+from trialboot.cli.daemon import MANAGER
 
 ON_TRIAL = ("Unknown", "TrialRunning")
 IN_VAIN = 3
 """What «trialboot may-reboot» answers where a reboot would boot the known-good."""
-PATIENT = "[verify]\ncheck_seconds = 120\n"
+QUICK = "[verify]\nminimum_settle_seconds = 10\nsettle_seconds = 10\n"
+"""For the long tests, whose subject is not the verdict."""
+PATIENT = f"{QUICK}check_seconds = 120\n"
 """For a node whose verdict a check of the operator's holds back."""
+IMPATIENT = f"{QUICK}deadline_seconds = 110\n"
+LABELS = ",".join(f"trialboot.io/{name}" for name in ("phase", "known-good", "waiting"))
+
+
+def labels(cluster: Cluster, name: str) -> list[str]:
+    """Return the values that `kubectl get nodes -L` shows for a node, after its five columns."""
+    return cluster.type(f"kubectl get nodes --no-headers -L {LABELS} {name}").split()[5:]
+
+
+def show(cluster: Cluster, line: str = "kubectl trialboot status") -> str:
+    """Run a command on the administrator's machine; print and return its output."""
+    said = cluster.type(line)
+    print(said, flush=True)
+    return said
+
+
+def row(status: str, name: str) -> str:
+    """Return a node's row of the plugin's status, without its name and with single spaces."""
+    (found,) = re.findall(rf"(?m)^  {name} +(.*)$", status)
+    return " ".join(found.split())
+
+
+def known_good(cluster: Cluster, name: str) -> str:
+    return str(cluster.nodes[name].state()["known_good"]["release"])
 
 
 def waits_for_n1(cluster: Cluster, name: str) -> bool:
@@ -26,12 +56,18 @@ def is_proven(entry: dict, release: str) -> bool:
 
 
 def test_good_update_is_tried_by_one_node_while_the_next_waits(cluster: Cluster) -> None:
-    release, first = cluster.new_release(), cluster.nodes["n1"]
-    cluster.install("n1", toys.kernel(release))
+    release, first, old = cluster.new_release(), cluster.nodes["n1"], known_good(cluster, "n2")
+    for name in ("n1", "n2"):
+        cluster.install(name, toys.kernel(release))
+    cluster.wait("n2 is labelled", lambda: labels(cluster, "n2") == ["armed", old, release])
     cluster.reboot_by_kured("n1")
     cluster.wait("the trial runs", lambda: cluster.condition("n1") == ON_TRIAL)
-    cluster.install("n2", toys.kernel(release))
-    cluster.wait("n2 waits", lambda: waits_for_n1(cluster, "n2"))
+    status = show(cluster)
+    assert row(status, "n1").startswith("trying ")
+    assert row(status, "n2") == f"waiting {old} {release} n1 tries it first"
+    assert cluster.nodes["n2"].ask("fleet")[1].startswith("WAITING: n1 tries it first")
+    assert waits_for_n1(cluster, "n2")
+    show(cluster, f"kubectl get nodes -L {LABELS}")
     cluster.wait("n1 is proven", lambda: is_proven(cluster.said("n1"), release))
 
     assert cluster.booted["n1"] == [release]
@@ -42,44 +78,75 @@ def test_good_update_is_tried_by_one_node_while_the_next_waits(cluster: Cluster)
     log = first.machine.run(("journalctl", "--boot", "--unit=trialboot-reach@*"))
     assert "Finished trialboot-reach@" in log
     assert "Failed" not in log
-    assert cluster.is_cordoned("n1")
     cluster.start_kured("n1")
+    cluster.wait("n1 is labelled", lambda: labels(cluster, "n1") == ["steady", release])
     assert cluster.broken_for_pods("n1") == set()
 
 
 @pytest.mark.long
 def test_good_update_goes_over_all_nodes_in_turn(cluster: Cluster) -> None:
-    release, old = cluster.new_release(), cluster.nodes["n2"].state()["known_good"]["release"]
+    release, old = cluster.new_release(), known_good(cluster, "n2")
     for name in TRYING:
+        cluster.configure(name, PATIENT)
         cluster.install(name, toys.kernel(release))
-    cluster.configure("n1", PATIENT)
-    with cluster.nodes["n1"].held():
-        cluster.reboot_by_kured("n1")
-        cluster.wait("the trial runs", lambda: cluster.condition("n1") == ON_TRIAL)
-        cluster.reboot("n2")  # by somebody who does not ask
-    cluster.start_kured("n1")
+    cluster.set_board(soak="30m")
+
+    def soaks() -> bool:
+        cluster.nodes["n1"].ask("fleet")  # instead of waiting for its next poll
+        return bool(cluster.said("n1").get("boot"))
+
+    try:
+        with cluster.nodes["n1"].held():
+            cluster.reboot_by_kured("n1")
+            cluster.wait("the trial runs", lambda: cluster.condition("n1") == ON_TRIAL)
+            show(cluster)
+            cluster.reboot("n2")  # by somebody who does not ask
+        cluster.start_kured("n1")
+        cluster.wait("the soak of n1 runs", soaks)
+        assert re.search(r"^waiting .* n1 .*; not before .*\(in 30m\)", row(show(cluster), "n3"))
+        show(cluster, "kubectl trialboot pause")
+        assert "gate of the fleet is closed" in cluster.nodes["n3"].ask("fleet")[1]
+        show(cluster, "kubectl trialboot resume")
+    finally:
+        cluster.set_board(soak="0")
+    cluster.nodes["n1"].ask("fleet")
     for name in ("n2", "n3"):
         cluster.reboot_by_kured(name)
         cluster.start_kured(name)
+        cluster.nodes[name].ask("fleet")
+        show(cluster)
     assert [cluster.booted[name] for name in TRYING] == [[release], [old, release], [release]]
-    assert {cluster.nodes[name].state()["known_good"]["release"] for name in TRYING} == {release}
+    assert {known_good(cluster, name) for name in TRYING} == {release}
 
 
 @pytest.mark.long
-def test_node_that_is_drained_during_its_trial_stays_cordoned(cluster: Cluster) -> None:
-    cluster.server.kubectl("rollout", "restart", "deployment/web")  # earlier drains have moved it
-    cluster.server.kubectl("rollout", "status", "deployment/web")
-    assert any(pod["metadata"]["name"].startswith("web-") for pod in cluster.pods("n3"))
+def test_drain_in_a_trial_keeps_its_cordon_although_a_budget_holds_it_up(cluster: Cluster) -> None:
+    image = cluster.get("/api/v1/namespaces/default/pods/steady")["spec"]["containers"][0]["image"]
+    spec = json.dumps({"spec": {"nodeName": "n3", "terminationGracePeriodSeconds": 1}})
+    options = f"--image={image} --overrides='{spec}'"
+    for pod in ("evictable", "protected"):
+        cluster.type(f"kubectl run {pod} {options} --command -- busybox sleep 9999")
+    cluster.type("kubectl create pdb protected --selector=run=protected --min-available=1")
     cluster.install("n3", toys.kernel(cluster.new_release()))
     cluster.configure("n3", PATIENT)
     cluster.wait_for_sentinel("n3")
+    cluster.wait("the pods are ready", lambda: all(map(is_ready, cluster.pods("n3"))))
+    drain = "kubectl drain --ignore-daemonsets --force n3"
     with cluster.nodes["n3"].held():
         cluster.reboot("n3")
         cluster.wait("the trial runs", lambda: cluster.condition("n3") == ON_TRIAL)
         assert cluster.is_cordoned("n3")
-        cluster.drain("n3")
+        assert "disruption budget" in cluster.type(f"! {drain} --timeout=8s 2>&1")
     cluster.wait("it is proven", lambda: cluster.condition("n3")[0] == "True")
     cluster.wait("it has told so", lambda: cluster.has_told_the_cluster("n3"))
+    assert cluster.is_cordoned("n3")
+    cluster.type(f"kubectl delete pdb protected && {drain}")
+    cluster.wait(
+        "the cordon is handed over",
+        lambda: (
+            "trialboot.io/cordoned" not in cluster.node_object("n3")["metadata"]["annotations"]
+        ),
+    )
     assert cluster.is_cordoned("n3")
     cluster.uncordon("n3")
 
@@ -87,13 +154,20 @@ def test_node_that_is_drained_during_its_trial_stays_cordoned(cluster: Cluster) 
 @pytest.mark.long
 def test_bad_update_takes_one_node_and_the_others_remember(cluster: Cluster) -> None:
     bad, second = cluster.new_release(), cluster.nodes["n2"]
-    old = {name: cluster.nodes[name].state()["known_good"]["release"] for name in ("n1", "n2")}
-    for name in ("n1", "n2"):
+    old = {name: known_good(cluster, name) for name in ("n1", "n2")}
+    for name in TRYING:
+        cluster.configure(name, IMPATIENT if name == "n1" else QUICK)
         cluster.install(name, faults.kernel_with(faults.NO_CONTAINER_STARTS, bad))
     cluster.reboot_by_kured("n1")
     cluster.wait("n1 went back", lambda: cluster.booted["n1"] == [bad, old["n1"]], timeout=300)
+    show(cluster)
     cluster.start_kured("n1")
+    cluster.configure("n1", QUICK)
     cluster.wait("the board has it", lambda: cluster.said("n1").get("is") == "worse")
+    assert show(cluster).startswith(f"STOPPED: kernel {bad} has failed on n1; 2 nodes will not")
+    assert "TrialFailed" in show(cluster, "kubectl trialboot why n1")
+    show(cluster, f"kubectl get nodes -L {LABELS}")
+    assert labels(cluster, "n1") == ["recovered", old["n1"]]
 
     cluster.install("n1", toys.kernel(cluster.new_release()))
     cluster.reboot_by_kured("n1")
@@ -103,3 +177,13 @@ def test_bad_update_takes_one_node_and_the_others_remember(cluster: Cluster) -> 
     cluster.start_kured("n1")
     cluster.wait("n2 is sound", lambda: cluster.outcome("n2") == "sound")
     cluster.wait("n2 remembers", lambda: waits_for_n1(cluster, "n2"))
+
+    show(cluster, "kubectl trialboot retry n1 --yes")
+    # Instead of waiting for its next verification:
+    cluster.nodes["n1"].machine.run(("busctl", "call", *MANAGER, "LookAtNode"))
+    cluster.wait("n1 forgives it", lambda: not cluster.nodes["n1"].state()["condemned"])
+    cluster.nodes["n1"].ask("fleet")
+    assert row(show(cluster), "n3").startswith("cleared ")
+    # n2 and n3 still wait with the bad kernel.
+    show(cluster, f"kubectl trialboot recall {bad} --yes")
+    assert second.ask("fleet")[1].startswith("BLOCKED: the operator has recalled")
