@@ -46,7 +46,7 @@ test-deep: set-up  ## the tests with thousands of cases: a power cut at each ins
 test-oldest: set-up  ## the tests that need no machine, on Python 3.10 (if one is found) with the oldest libraries
 	@packaging/test-oldest
 
-test-machines: test-system test-cluster test-stories  ## the tests that need machines: package managers and systemd in Debian roots, a real cluster of four nodes; on virtual machines a bad update on Debian 12, a good one on Debian 13, and a rehearsal of the next kernel
+test-machines: test-system test-cluster test-stories  ## the tests that need machines: package managers and systemd in Debian roots, a real cluster of four nodes; on virtual machines a bad update on Debian 12, bad firmware and a good kernel on a rented server with Debian 13, and a rehearsal of the next kernel
 
 test-system: set-up
 	$(RUN) -m tests.system.roots
@@ -61,10 +61,11 @@ images test-stories: export TRIALBOOT_GUESTS = bookworm trixie
 # The stories and the cluster build their images themselves if this has not run.
 images: set-up
 	$(RUN) -m tests.vm.image
+	TRIALBOOT_GUESTS=trixie $(RUN) -m tests.vm.hosts rented
 	$(RUN) -m tests.system.cluster.images
 
 test-stories: set-up
-	$(STORIES) -m "vm and not long" -k "good_upgrade and trixie or incident_goes_back and bookworm or test_rehearsals and bookworm" tests/vm/test_stories.py tests/vm/test_rehearsals.py
+	$(STORIES) -m "vm and not long" -k "rented_server or incident_goes_back and bookworm or test_rehearsals and bookworm" tests/vm/test_rented_server_story.py tests/vm/test_stories.py tests/vm/test_rehearsals.py
 
 ARM = qemu-system-arm qemu-efi-aarch64 debootstrap
 
@@ -74,7 +75,8 @@ test-arm: set-up  ## an hour or more: an emulated arm64 server with Debian 13 ge
 
 test-long: set-up  ## several hours, before each release: all stories on virtual machines and on the cluster, all faults on all hosts, the core one step deeper and all its mutants
 	$(PYTHON) -m pytest -m vm --capture=tee-sys -v -raR --reruns=2 --only-rerun=InfrastructureError tests/vm/test_load_stories.py tests/vm/test_healthy_reboots.py tests/vm/test_harness.py
-	$(STORIES) -m "vm and long" tests/vm/test_stories.py tests/vm/test_package_stories.py tests/vm/test_rehearsals.py
+	$(STORIES) -m "vm and long" tests/vm/test_stories.py tests/vm/test_package_stories.py tests/vm/test_rehearsals.py tests/vm/test_rented_server_story.py
+	TRIALBOOT_GUESTS=trixie $(STORIES) -m vm -k good_upgrade tests/vm/test_stories.py
 	$(STORIES) -m vm tests/vm/test_fleet_story.py tests/vm/test_upgrade_story.py tests/vm/test_release_upgrade_story.py tests/vm/test_ubuntu_story.py tests/vm/test_language_story.py tests/vm/test_boot_stories.py tests/vm/test_drill_story.py tests/vm/test_dracut_story.py tests/vm/test_kexec_trial.py tests/vm/test_secure_boot.py tests/vm/test_firmware_stories.py tests/vm/test_raid_story.py tests/vm/test_doctor.py tests/vm/test_boot_loader_story.py tests/vm/test_menu_on_the_esp.py tests/vm/test_installed_again.py tests/vm/test_systemd_boot.py tests/vm/test_lost_one_shots.py tests/vm/test_probation_story.py tests/vm/test_host_story.py
 	$(STORIES) -m "vm and long" tests/vm/test_hosts.py tests/vm/test_matrix.py
 	TRIALBOOT_GUESTS="bookworm trixie" $(STORIES) -m vm tests/vm/test_carriers_under_uefi.py
