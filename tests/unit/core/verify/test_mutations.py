@@ -71,6 +71,10 @@ EQUIVALENT: dict[str, str] = {
     "virtual": "the same, only slower",
     "clusterpromises.cluster_promises: 'the API server has no report of this boot' -> ''": "the "
     "reason is not shown: the old lines are kept",
+    "clusterpromises.is_looping: one.restarts >= _LOOP_RESTARTS and one.age is not None and "
+    "(one.age < _LOOP_SECONDS) -> one.restarts >= _LOOP_RESTARTS and one.age < _LOOP_SECONDS": (
+        "it is only called for pods that are up, whose lasting containers all have an age"
+    ),
     "datapath.roles: ', ' -> ''": "the state is compared with itself and not shown",
     "datapath._uncovered: 0 -> -1 (the 2th)": "a class without pods is bare with neither",
     "routing._bare: replace(one, more=()) if one.more else one -> replace(one, more=())": "the "
