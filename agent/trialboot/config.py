@@ -162,7 +162,7 @@ class MayReboot:
     """The section `may_reboot`: what the command of that name answers."""
 
     without_change: bool = False
-    """Say yes if the known-good boots because the change is held or has failed, as 0.2.0 did."""
+    """Exit with 0 if the known-good boots because the change is held or failed, as in 0.2.0."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -190,7 +190,7 @@ def test_risk_of_a_trial_ignores_the_running_command_line() -> None:
     assert not any("panic" in line for line in following(state(armed, outlook=seen)))
 
 
-def test_waiting_change_of_the_same_kernel_is_told_from_the_known_good() -> None:
+def test_waiting_change_of_the_same_kernel_is_distinguished_from_the_known_good() -> None:
     rebuilt = replace(NEW, boot_set=replace(NEW.boot_set, release=GOOD.boot_set.release))
     waiting = state(
         trial(Phase.ARMED, candidate=rebuilt),
