@@ -9,7 +9,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
-from trialboot.core.architecture import ARCHITECTURES
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.timestamp import Timestamp
@@ -51,9 +50,8 @@ WATCHED: Final = {
         for folder in ("loader", "loader/entries", "EFI/Linux")
     },
     # Where grub-install writes last: the GRUB that starts next has changed.
-    "/boot/grub/i386-pc": _WRITTEN,
     "/boot/grub2/i386-pc": _WRITTEN,
-    **{f"/boot/grub/{each.grub}": _WRITTEN for each in ARCHITECTURES.values()},
+    **{f"/boot/grub/{target}": _WRITTEN for target in ("i386-pc", "x86_64-efi", "arm64-efi")},
     # A complete GRUB menu may be stored here, and is then used instead of the one in /boot.
     **{f"/boot/efi/EFI/{vendor}": _WRITTEN for vendor in _VENDORS},
     "/sys/firmware/efi/efivars": _WRITTEN,

@@ -8,6 +8,7 @@ from tests.unit.core.loaders.test_configtxt import PI4, UBUNTU
 from tests.unit.nextboot.test_snapshot import look, set_of
 from tests.unit.workers.debian_host import NEW, OLD, debian
 from trialboot.cli.examination import examine
+from trialboot.core.architecture import ARCHITECTURES
 from trialboot.core.doctor.diagnosis import against_arming, diagnose
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.bootedentry import entry_of
@@ -162,3 +163,8 @@ def test_what_cannot_be_read_says_why(board):
 @pytest.mark.parametrize("path", [*EXTLINUX_CONF, *CONFIG_TXT])
 def test_a_change_of_a_boards_menu_is_noticed_without_a_package_run(path):
     assert path.rpartition("/")[0] in WATCHED
+
+
+def test_the_grub_folder_of_each_architecture_is_watched():
+    """The daemon lists them itself, because the table of architectures would cost it memory."""
+    assert {f"/boot/grub/{each.grub}" for each in ARCHITECTURES.values()} <= WATCHED.keys()
