@@ -13,6 +13,7 @@ from pathlib import Path
 from tests.vm import stories
 from tests.vm.demo import prepared
 from tests.vm.node import CONFIGURATION, Node
+from trialboot.report.wrapping import WIDTH
 
 _STYLED = re.compile("\x1b\\[([0-9;]+)m(.*?)\x1b\\[m")
 _CLASSES = {"1": "strong", "2": "faint", "31": "bad", "32": "good", "33": "warning"}
@@ -60,11 +61,22 @@ def _typed(node: Node, command: str) -> list[str]:
 
 def draw(lines: list[str]) -> str:
     """Return the picture of a terminal with these lines; what was typed is brighter."""
+    lines = [part for line in lines for part in _fold(line)]
     width = max(len(_STYLED.sub(r"\2", line)) for line in lines) * _WIDTH + 2 * _EDGE
     rows = [_row(number, line) for number, line in enumerate(lines) if line]
     return _PICTURE.format(
         width=f"{width:g}", height=len(lines) * _HEIGHT + 2 * _EDGE, rows="\n".join(rows)
     )
+
+
+def _fold(line: str) -> list[str]:
+    """Break a command that is too long, as the terminal does. trialboot wraps all other lines."""
+    text = _STYLED.sub(r"\2", line)
+    if len(text) <= WIDTH:
+        return [line]
+    code = styled[1] if (styled := _STYLED.search(line)) else ""
+    parts = (text[at : at + WIDTH] for at in range(0, len(text), WIDTH))
+    return [f"\x1b[{code}m{part}\x1b[m" if code else part for part in parts]
 
 
 def _row(number: int, line: str) -> str:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from trialboot.core.facts import Unknown
+from trialboot.core.nextboot.sentence import counted
 from trialboot.core.verify.contract import (
     Amendments,
     Contract,
@@ -34,7 +35,9 @@ def verdict_screen(verdict: Verdict, *, verbose: bool = False) -> list[Block]:
     active = [check for check in verdict.checks if not is_idle(check)]
     failed = sum(check.answer is CheckAnswer.FAIL for check in active)
     passed = sum(check.answer is CheckAnswer.PASS for check in active)
-    count = f"{failed} of {len(active)} checks failed" if failed else f"{passed} checks passed"
+    count = f"{counted(passed, 'check')} passed"
+    if failed:
+        count = f"{failed} of {counted(len(active), 'check')} failed"
     checked = {text for check in verdict.checks for text in (*check.reasons, *check.notes)}
     reasons = () if verdict.outcome is Outcome.SOUND else verdict.reasons
     notes = [note for note in verdict.notes if note not in checked]
