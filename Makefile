@@ -36,7 +36,7 @@ quick: set-up  ## the tests of one folder or file without thousands of cases: ma
 # Many of the other tests mostly wait, so four run at a time.
 test: set-up  ## linters, types, import rules, unit tests and tests of this host's kernel: about 5 minutes on 2 cores
 	@mkdir -p build
-	$(PYTHON) -m pytest -m "core and not hypothesis and not deep" --cov=trialboot.core --cov-report= --numprocesses=2 --dist=worksteal tests/unit/core
+	$(PYTHON) -m pytest -m "core and not hypothesis and not deep" $(addprefix --cov=,agent/trialboot/core $(wildcard agent/trialboot/features/*/rules)) --cov-report= --numprocesses=2 --dist=worksteal tests/unit/core tests/unit/features/*/rules
 	$(PYTHON) -m coverage report --skip-covered --show-missing --fail-under=100
 	$(PYTHON) -m pytest -m "(hypothesis or not core) and not deep" --numprocesses=4 --dist=worksteal
 
@@ -50,7 +50,7 @@ test-machines: test-system test-cluster test-stories  ## the tests that need mac
 
 test-system: set-up
 	$(RUN) -m tests.system.roots
-	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and not long" --numprocesses=2 --dist=worksteal --durations=10 --ignore=tests/system/cluster tests/system tests/unit/cluster
+	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and not long" --numprocesses=2 --dist=worksteal --durations=10 --ignore=tests/system/cluster tests/system tests/unit/cluster tests/unit/features/fleet
 
 # One process: the tests share a cluster.
 test-cluster: set-up  ## a real Kubernetes cluster in containers: a good update, and bad ones side by side
@@ -96,7 +96,7 @@ format: set-up  ## format the code as the linters want it
 picture: set-up  ## play the incident on a virtual machine, and draw its terminal: docs/incident.svg
 	$(RUN) -m tests.vm.picture
 
-renew: PLACE = tests/unit/kubectl tests/unit/screens tests/unit/scenarios tests/unit/packaging/test_completions.py tests/unit/packaging/test_package_hook.py tests/unit/test_architecture.py tests/unit/test_documents.py
+renew: PLACE = tests/unit/features/fleet/kubectl tests/unit/screens tests/unit/scenarios tests/unit/packaging/test_completions.py tests/unit/packaging/test_package_hook.py tests/unit/test_architecture.py tests/unit/test_documents.py
 renew: set-up  ## regenerate the files that tests compare with the program: screens, completions, the table of metrics, a diagram; review the diff
 	TRIALBOOT_RENEW=1 $(PYTHON) -m pytest -q --numprocesses=2 --dist=loadfile -m "not hypothesis and not deep" $(PLACE)
 

@@ -20,19 +20,20 @@ os.environ["NO_COLOR"] = "1"
 settings.register_profile("trialboot", deadline=None)
 settings.load_profile("trialboot")
 st.register_type_strategy(Timestamp, st.datetimes().map(timestamp_of) | st.just(NEVER))
-_CORE = Path(__file__).parent / "unit/core"
+_UNIT = Path(__file__).parent / "unit"
+_PURE = (_UNIT / "core", *_UNIT.glob("features/*/rules"))
 _ANY = {field.name: ... for field in fields(Menu)}
 _LOADERS = st.sampled_from([*GRUBS, SYSTEMD_BOOT, "another one"])
 st.register_type_strategy(Menu, st.builds(Menu, **{**_ANY, "loader": _LOADERS}))
 
 
 def pytest_collection_modifyitems(config, items):
-    """Mark the core's own tests, and start machines only for those who name them.
+    """Mark the tests of pure code, and start machines only for those who name them.
 
     A `-m` replaces the default of pyproject.toml, which leaves the machines out.
     """
     for item in items:
-        if item.path.is_relative_to(_CORE):
+        if any(item.path.is_relative_to(folder) for folder in _PURE):
             item.add_marker("core")
     named = set(re.findall(r"\w+", config.getoption("markexpr")))
     unasked = {"vm", "system"} - named

@@ -12,8 +12,8 @@ from typing import Any, Final
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
-from trialboot.core.formats.handwritten import Document, Mistake, parse_document, refuse
 from trialboot.core.formats.settings import fill, read_settings
+from trialboot.core.formats.toml_file import Document, Mistake, parse_document, refuse
 from trialboot.core.language import Word
 from trialboot.core.trial.values import Policy
 from trialboot.core.words import Level
@@ -152,7 +152,7 @@ class Fleet:
     late_seconds: float = 0.0
     """Another node's success has to be this old before this node follows it."""
     lock: str = ""
-    """The base URL of a FleetLock server, as `core.fleet.fleetlock` parses it."""
+    """The base URL of a FleetLock server, as `features.fleet.rules.fleetlock` parses it."""
     group: str = "default"
     """This node's group on that server."""
 

@@ -24,7 +24,7 @@ from tests.fakes.module_files import program
 from tests.host.conftest import run_inside, sh
 from tests.unit.workers.debian_host import NEW, OLD
 from trialboot.cli import commands as cli
-from trialboot.core.loaders.grubscript import parse_script
+from trialboot.core.loaders.grub_script import parse_script
 from trialboot.host.door import Host, utc_now
 from trialboot.workers import snapshot
 from trialboot.writers import store
@@ -38,7 +38,7 @@ import sys
 from pathlib import Path
 from trialboot.cli.commands import main
 from trialboot.core.errors import HostError
-from trialboot.host.collector import collect_rarely
+from trialboot.host.garbage_collector import collect_rarely
 from trialboot.host.door import Host, utc_now
 collect_rarely()
 def refuse(*_, **__): raise HostError("not on this host")

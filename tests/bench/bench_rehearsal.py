@@ -17,9 +17,9 @@ from tests.vm.image import Image
 from tests.vm.rehearsal import machines
 from tests.vm.rehearsing import RehearsingNode, kernel_of, make_node
 from tests.vm.stories import BAD, GOOD
-from trialboot.core.nextboot.guest import Plan
+from trialboot.features.rehearsal.guest.image import Contents, write_image
+from trialboot.features.rehearsal.rules.guest import Plan
 from trialboot.host.door import Host
-from trialboot.writers.guest.image import Contents, write_image
 
 
 def figures() -> list[dict[str, Any]]:

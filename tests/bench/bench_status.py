@@ -7,7 +7,7 @@ from typing import Any, Final
 from tests.bench.cost import least, python_ms, row
 from tests.fakes.folder import folder_host
 from trialboot.core.trial.values import Trial
-from trialboot.report import statefile
+from trialboot.report import state_file
 from trialboot.report.state import View, state_of
 
 _ROUNDS: Final = 15
@@ -15,7 +15,7 @@ _COMMAND: Final = """
 import sys
 from pathlib import Path
 from trialboot.cli.commands import main
-from trialboot.host.collector import collect_rarely
+from trialboot.host.garbage_collector import collect_rarely
 from trialboot.host.door import Host, utc_now
 collect_rarely()
 sys.exit(main(["status"], Host(root=Path(sys.argv[1]), now=utc_now)))
@@ -27,7 +27,7 @@ def figures() -> list[dict[str, Any]]:
     with tempfile.TemporaryDirectory(prefix="trialboot-bench-") as name:
         host = folder_host(Path(name))
         view = View(at=host.moment(), mode="observe", trial=Trial(), outlook=None)
-        statefile.write_state(host, state_of(view))
+        state_file.write_state(host, state_of(view))
         own = least(_ROUNDS, lambda: python_ms(_COMMAND, name))
     bare = least(_ROUNDS, lambda: python_ms("pass"))
     return [row("status.cpu_ms", own, budget=120, peer="python3 -c pass", peer_figure=bare)]

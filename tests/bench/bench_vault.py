@@ -11,8 +11,8 @@ from typing import Any
 from tests.bench.cost import cpu_ms, least, row
 from tests.fakes.folder import folder_host
 from tests.unit.loaders.host_folder import make_node
-from trialboot.core.bootset import BootSet
-from trialboot.core.filetree import tree_identity
+from trialboot.core.boot_set import BootSet
+from trialboot.core.file_tree import tree_identity
 from trialboot.core.trial.actions import Keep, PinKnownGood
 from trialboot.core.trial.values import Choice
 from trialboot.host.door import Host
@@ -21,9 +21,9 @@ from trialboot.loaders.boot_files import BOOT_SETS
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.menu_files import KEPT_FIRMWARE
 from trialboot.workers import pin
-from trialboot.writers import contentcache
-from trialboot.writers.vault import bootsets, room, secondinitrd
-from trialboot.writers.vault.bootsets import Sources
+from trialboot.writers import hash_cache
+from trialboot.writers.vault import boot_sets, room, second_initrd
+from trialboot.writers.vault.boot_sets import Sources
 
 _RELEASE = "6.12.117-amd64"
 _INITRAMFS = Path(__file__).parents[2] / "packaging" / "initramfs"
@@ -55,7 +55,7 @@ def _make(host: Host) -> tuple[BootSet, dict[str, str]]:
         _write(host.path(path), 0)
     _fill(host)
     tree = host.path(f"lib/modules/{_RELEASE}")
-    shutil.copytree(_INITRAMFS, host.path(secondinitrd.INITRAMFS))
+    shutil.copytree(_INITRAMFS, host.path(second_initrd.INITRAMFS))
     cache: dict[str, str] = {}
     boot_set = BootSet(
         release=_RELEASE,
@@ -90,9 +90,9 @@ def _seconds(host: Host, made: tuple[BootSet, dict[str, str]], *, modules: bool)
         firmware="/lib/firmware",
         modules=f"/lib/modules/{_RELEASE}" if modules else "",
     )
-    bootsets.drop(host, boot_set.fingerprint, cache)
+    boot_sets.drop(host, boot_set.fingerprint, cache)
     before = time.monotonic()
-    bootsets.keep(host, boot_set, sources, cache)
+    boot_sets.keep(host, boot_set, sources, cache)
     return time.monotonic() - before
 
 
@@ -133,7 +133,7 @@ def _verify(host: Host, made: tuple[BootSet, dict[str, str]]) -> dict[str, Any]:
 
     def spent() -> float:
         before = time.process_time()
-        bootsets.verify(host, boot_set.fingerprint)
+        boot_sets.verify(host, boot_set.fingerprint)
         return time.process_time() - before
 
     all_files = f"find {host.path('lib')} -type f -exec sha256sum {{}} +"
@@ -173,7 +173,7 @@ def make_host_to_pin(root: Path) -> tuple[Host, Choice]:
 
 def pin_all(host: Host, wanted: Choice) -> None:
     """Keep a boot set and make it entry and default."""
-    cache = contentcache.load(host)
+    cache = hash_cache.load(host)
     for action in (Keep(wanted.boot_set, wanted.entry), PinKnownGood(wanted.boot_set)):
         pin.perform(host, Grub(host), action, cache)
 

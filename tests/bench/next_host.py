@@ -20,9 +20,9 @@ from trialboot.loaders.grub import Grub
 from trialboot.nextboot import snapshot
 from trialboot.nextboot.outlook import read_outlook
 from trialboot.workers import snapshot as snapshot_worker
-from trialboot.writers import contentcache, store
-from trialboot.writers.vault import bootsets, parts
-from trialboot.writers.vault.bootsets import Sources
+from trialboot.writers import hash_cache, store
+from trialboot.writers.vault import boot_sets, parts
+from trialboot.writers.vault.boot_sets import Sources
 
 LOADED: Final = 150
 _MODULES: Final = 4000
@@ -166,7 +166,7 @@ def _make_known_good(root: Path) -> None:
     update_grub = _before_upgrade(root)
     update_grub(["grub-mkconfig", "-o", "/boot/grub/grub.cfg"])
     host = folder_host(root, run=update_grub, call=bus)
-    cache = contentcache.load(host)
+    cache = hash_cache.load(host)
     outlook = read_outlook(host, Trial(), snapshot.take(host, cache), cache)
     assert isinstance(outlook.running, Choice), outlook.running
     good = outlook.running.boot_set
@@ -176,9 +176,9 @@ def _make_known_good(root: Path) -> None:
         firmware="/lib/firmware",
         modules=f"/lib/modules/{good.release}",
     )
-    bootsets.keep(host, good, sources, cache)
+    boot_sets.keep(host, good, sources, cache)
     Grub(host).install(parts.boot_files(host, good.fingerprint))
-    contentcache.save(host, cache)
+    hash_cache.save(host, cache)
     trial = Trial(known_good=good, pinned=True, running=outlook.running)
     store.save_decision(host, Decision(trial=replace(trial, boot=outlook.boot)))
 

@@ -53,7 +53,8 @@ from trialboot.core.trial.values import Condemned, Decision, Trial
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.words import Area, Outcome, Phase
 from trialboot.daemon.verifications import SHORTEST_PAUSE
-from trialboot.writers import notices, store
+from trialboot.features.notify import queue
+from trialboot.writers import store
 
 pytestmark = pytest.mark.bus
 
@@ -986,7 +987,7 @@ def test_a_package_run_that_begins_in_the_last_seconds_is_not_cut_off_either(
     machine.runs()
     begins = json.dumps({"locks": [["shutdown", "APT", "work", "block", 0, 42]]})
     machine.script(notify=[{"files": {"/units.json": begins}}])
-    machine.write(f"{notices.FOLDER}/1.json", "{}")
+    machine.write(f"{queue.FOLDER}/1.json", "{}")
     machine.passes(901)
     assert machine.reboots() == []
     assert "APT (process 42) blocks it" in machine.state()["trouble"][0]

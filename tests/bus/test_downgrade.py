@@ -19,11 +19,12 @@ from tests.fakes.folder import folder_host
 from tests.vm.released import RELEASES, Release
 from trialboot.cli import commands as cli
 from trialboot.core.facts import BootId
-from trialboot.core.trial.history import End, PastBoot
 from trialboot.core.trial.values import Condemned, Decision, Hold, Trial
 from trialboot.core.words import Outcome, Phase
-from trialboot.report.historyfile import HISTORY, read_history
-from trialboot.writers import notices, store
+from trialboot.features.history.history_file import HISTORY, read_history
+from trialboot.features.history.rules.boots import End, PastBoot
+from trialboot.features.notify import queue
+from trialboot.writers import store
 
 pytestmark = pytest.mark.bus
 
@@ -137,7 +138,7 @@ def test_a_downgrade_and_an_upgrade_find_the_decision_again(
     assert (after["report_only"], after["trouble"]) == ("", [])
     assert _boots(machine) == history
     assert not list(machine.root.glob(f"{HISTORY[1:]}.unreadable-*"))
-    assert not notices.is_any_waiting(machine.host), "nothing new has happened"
+    assert not queue.is_any_waiting(machine.host), "nothing new has happened"
 
 
 def test_what_the_operator_has_decided_on_the_older_release_counts(

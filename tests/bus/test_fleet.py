@@ -6,11 +6,11 @@ import pytest
 
 from tests.bus.conftest import AT, NEW, SNAPSHOT, Machine, outlook, record, wait_for
 from tests.bus.test_daemon import EARNED
-from trialboot.core.fleet.board import Asked, Membership, Permission
-from trialboot.core.fleet.look import Looked
+from trialboot.core.gate.board import Asked, Membership, Permission
 from trialboot.core.trial.values import Decision
 from trialboot.core.words import Answer, Phase
-from trialboot.nextboot.fleetmemory import LOOKED
+from trialboot.features.fleet.rules.poll import Looked
+from trialboot.features.fleet.stored_state import LOOKED
 from trialboot.writers import store
 
 pytestmark = pytest.mark.bus

@@ -4,9 +4,9 @@ import pytest
 
 from tests.bus.conftest import Machine
 from tests.bus.test_daemon import on_trial
-from trialboot.core.trial.history import End
 from trialboot.core.words import Outcome
-from trialboot.report.historyfile import read_history
+from trialboot.features.history.history_file import read_history
+from trialboot.features.history.rules.boots import End
 
 pytestmark = pytest.mark.bus
 

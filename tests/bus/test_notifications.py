@@ -4,10 +4,10 @@ import pytest
 
 from tests.bus.conftest import Machine, outlook, wait_for
 from tests.bus.test_daemon import EARNED, on_trial
-from tests.unit.daemon.test_notices import waiting
+from tests.unit.features.notify.test_scheduler import waiting
 from trialboot.core.trial.values import Decision
 from trialboot.core.words import Outcome
-from trialboot.daemon.notices import BEFORE_REBOOT, NOTIFY
+from trialboot.features.notify.scheduler import BEFORE_REBOOT, NOTIFY
 
 pytestmark = pytest.mark.bus
 

@@ -6,7 +6,7 @@ import pytest
 
 from tests.bus.conftest import GOOD, NEW, Machine, failing, outlook, wait_for
 from tests.bus.test_daemon import note
-from trialboot.daemon.rehearsals import REHEARSE
+from trialboot.features.rehearsal.scheduler import REHEARSE
 
 pytestmark = pytest.mark.bus
 

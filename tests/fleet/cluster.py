@@ -14,13 +14,13 @@ from tests.fakes.pki import PKI
 from tests.fleet.agenda import DAY, HOUR, MINUTE, Agenda
 from tests.fleet.machine import UPDATE, Machine
 from trialboot.cluster.api import Api
-from trialboot.cluster.board import read_board, write_entry
 from trialboot.core.facts import Unknown
-from trialboot.core.fleet.board import Board, Candidate, Entry, Said
-from trialboot.core.fleet.messages import parse_board
+from trialboot.core.gate.board import Board, Candidate, Entry, Said
 from trialboot.core.language import Word
 from trialboot.core.trial.values import Choice
 from trialboot.core.verify.verdict import Outcome
+from trialboot.features.fleet.board_client import read_board, write_entry
+from trialboot.features.fleet.rules.messages import parse_board
 
 
 class Rebooter(Word):

@@ -13,27 +13,27 @@ from typing import Any, NamedTuple
 
 from tests.fleet.agenda import Agenda
 from trialboot.config import Config
-from trialboot.core.bootset import Fingerprint
+from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import TrialbootError
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.fleet.armed import armed, armed_since, is_answered
-from trialboot.core.fleet.board import Asked, Board
-from trialboot.core.fleet.decision import CONFIRMATION_GRACE, NEXT_LASTS
-from trialboot.core.fleet.look import find, remember
-from trialboot.core.fleet.looktimes import Remembered, until_look
-from trialboot.core.fleet.own_entry import LEAVE_LASTS, ThisNode, is_soaking
+from trialboot.core.gate.armed import armed, armed_since, is_answered
+from trialboot.core.gate.board import CONFIRMATION_GRACE, Asked, Board
 from trialboot.core.timestamp import seconds_since
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision
-from trialboot.daemon.fleet import FleetLooks
 from trialboot.daemon.jobs import Tools
 from trialboot.daemon.loop import Loop
 from trialboot.daemon.state import StatePublisher
+from trialboot.features.fleet import poll_worker
+from trialboot.features.fleet.rules.decision import NEXT_LASTS
+from trialboot.features.fleet.rules.own_entry import LEAVE_LASTS, ThisNode, is_soaking
+from trialboot.features.fleet.rules.poll import find, remember
+from trialboot.features.fleet.rules.poll_times import Remembered, until_look
+from trialboot.features.fleet.scheduler import FleetLooks
+from trialboot.features.fleet.stored_state import read_remembered
 from trialboot.host.door import Host
-from trialboot.nextboot.fleetmemory import read_remembered
 from trialboot.report.state import View
-from trialboot.workers import fleet
-from trialboot.writers import rebootflag, store
+from trialboot.writers import reboot_flag, store
 
 
 class _Quiet(NamedTuple):
@@ -143,7 +143,7 @@ class Looks:
         self.pass_time()
         store.forget_trouble(self._host, "fleet")
         try:
-            fleet.work(self._host)
+            poll_worker.work(self._host)
         except TrialbootError as error:
             trouble = store.Trouble(kind=type(error).__name__, why=str(error))
             store.save(self._host, store.trouble_of("fleet"), trouble)
@@ -202,7 +202,7 @@ class Looks:
             claim=known.membership.claim,
             wanted=known.wanted or Unknown("nothing waits"),
             since=since,
-            must_call=is_overdue and not rebootflag.is_others(self._host),
+            must_call=is_overdue and not reboot_flag.is_others(self._host),
             is_control_plane=known.last.is_control_plane if known.last else None,
         )
 

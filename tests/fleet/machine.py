@@ -20,14 +20,14 @@ from tests.unit.core.trial.test_machine import choice
 from tests.unit.core.trial.test_reboot import OUTLOOK
 from trialboot.cluster.api import STRATEGIC, Api
 from trialboot.config import read_config
-from trialboot.core.bootset import Fingerprint
+from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import ClusterError, HostError, TrialbootError
 from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.fleet.armed import armed_candidate
-from trialboot.core.fleet.board import Asked, Board, Candidate, Waiting
-from trialboot.core.fleet.turn import GoingDown, Move, take_turn
+from trialboot.core.gate.armed import armed_candidate
+from trialboot.core.gate.board import Asked, Board, Candidate, Waiting
+from trialboot.core.gate.turn import GoingDown, Move, take_turn
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce
-from trialboot.core.trial.bootend import BootEnd, Ending
+from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import Booted, Event, Judgement, Recalled, Seen
 from trialboot.core.trial.may_reboot import against_reboot
 from trialboot.core.trial.node import DesiredState
@@ -36,9 +36,10 @@ from trialboot.core.trial.reboot import boots_another, why_held_back
 from trialboot.core.trial.values import Choice, Decision, Phase, default_of
 from trialboot.core.verify.verdict import Outcome, Verdict
 from trialboot.daemon import performing
+from trialboot.features.fleet import ask_worker
 from trialboot.nextboot.waiting import asks_others, is_waiting
-from trialboot.workers import ask_fleet, node
-from trialboot.writers import rebootflag, store
+from trialboot.workers import node
+from trialboot.writers import reboot_flag, store
 
 UPDATE: Final = ("kernel 6.12.117 #1 SMP Debian 6.12.117-1",)
 """What the update changes, as other nodes know it."""
@@ -121,7 +122,7 @@ class Machine:
     def gets_packages(self) -> None:
         """Install the update; its packages ask for a reboot."""
         self._wanted = self.new
-        write(self.host.root, rebootflag.FLAG, "*** System restart required ***\n")
+        write(self.host.root, reboot_flag.FLAG, "*** System restart required ***\n")
         self._snapshot()
         self._looks.learn()
 
@@ -141,7 +142,7 @@ class Machine:
         self._looks.end()
         self._looks.pass_time()
         self._spared, self._looks.spared = self.count_spared(), 0
-        ask_fleet.work(self.host)
+        ask_worker.work(self.host)
         answer = store.load(self.host, store.PERMISSION, Asked)
         candidate = armed_candidate(self.decision)
         turn = take_turn(
@@ -230,7 +231,7 @@ class Machine:
 
     def is_reboot_required(self) -> bool:
         """Answer what unattended-upgrades asks."""
-        return self.host.exists(rebootflag.FLAG)
+        return self.host.exists(reboot_flag.FLAG)
 
     def count_spared(self) -> int:
         """Return how many looks were not sent, because they would have changed nothing."""

@@ -9,7 +9,7 @@ from tests.fakes.apiserver import ApiServer
 from tests.fleet.agenda import MINUTE
 from tests.fleet.cluster import Cluster, Rebooter, Story, make_keys, play
 from tests.unit.core.verify.mutants import mutants_of
-from trialboot.core.fleet import decision
+from trialboot.features.fleet.rules import decision
 
 NODES = 4
 GOOD = Story(rebooter=Rebooter.PLAY, days=2, nodes=NODES, spread=0.1)

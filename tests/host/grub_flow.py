@@ -10,9 +10,9 @@ import sys
 from pathlib import Path
 from typing import ClassVar
 
-from trialboot.core.bootset import BootSet
+from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import EntryId
-from trialboot.core.filetree import tree_identity
+from trialboot.core.file_tree import tree_identity
 from trialboot.core.loaders.grub import parse_menu
 from trialboot.core.loaders.menu import (
     BOOT_NEXT,
@@ -26,7 +26,7 @@ from trialboot.core.loaders.menu import (
 from trialboot.host.door import Host
 from trialboot.host.hashes import file_sha256, read_tree
 from trialboot.loaders.grub import Grub
-from trialboot.writers.vault import bootsets, parts
+from trialboot.writers.vault import boot_sets, parts
 
 PACKAGING = Path(__file__).parents[2] / "packaging"
 RELEASES = ("6.1.0-56-amd64", "6.12.117-amd64")
@@ -125,8 +125,8 @@ def arm(grub: Grub, work: Path) -> dict[str, object]:
         firmware=tree_identity(read_tree(firmware)),
         command_line='root=UUID=x ro "dyndbg=file x.c +p" quiet a;b panic=10',
     )
-    sources = bootsets.Sources(kernel=kernel, initrds=(initrd,), firmware=str(firmware))
-    bootsets.keep(grub.host, boot_set, sources)
+    sources = boot_sets.Sources(kernel=kernel, initrds=(initrd,), firmware=str(firmware))
+    boot_sets.keep(grub.host, boot_set, sources)
     grub.install(parts.boot_files(grub.host, boot_set.fingerprint))
     candidate = EntryId(told(grub.state())[1])
     grub.make_default(KNOWN_GOOD)

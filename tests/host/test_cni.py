@@ -11,7 +11,7 @@ from trialboot.core.verify.facts import Cni
 from trialboot.host.door import Host
 from trialboot.host.processes import running
 from trialboot.readers.cni.inventory import read_cni
-from trialboot.readers.networksupport import read_sysctls
+from trialboot.readers.network_sysctls_and_modules import read_sysctls
 
 pytestmark = pytest.mark.host
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from trialboot.core.trial.notification import (
+from trialboot.features.notify.rules.notification import (
     Notification,
     NotifiedEvent,
     document_of,

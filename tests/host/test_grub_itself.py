@@ -17,7 +17,7 @@ from tests.host.grub_emulator import printed_by_grub
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.grub import format_environment, parse_menu
-from trialboot.core.loaders.grubscript import parse_script
+from trialboot.core.loaders.grub_script import parse_script
 from trialboot.core.loaders.menu import Menu, Resolved, next_entry
 
 PRINT = """\

@@ -14,7 +14,7 @@ pytestmark = pytest.mark.host
 def _go(overlay: str, tool: str) -> tuple[int, str]:
     """Run the program of the guest; give how it ended and what it said."""
     ran = subprocess.run(
-        [sys.executable, "-m", "trialboot.workers.guest_pod", overlay, tool],
+        [sys.executable, "-m", "trialboot.features.rehearsal.guest.pod", overlay, tool],
         env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},
         capture_output=True,
         text=True,

@@ -18,18 +18,18 @@ from tests.bpf.objects import TOO_LARGE, build
 from tests.fakes.folder import folder_host
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.trial.events import Judgement
-from trialboot.core.verify.loadtest import Accepted, Manifest, RefusedProgram
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
-from trialboot.host import confined, libbpf
+from trialboot.features.load_test import libbpf, load_test, object_store
+from trialboot.features.load_test.load_test import load_confined
+from trialboot.features.load_test.loaded_programs import read_loaded
+from trialboot.features.load_test.probes import read_probes
+from trialboot.features.load_test.rules.result import Accepted, Manifest, RefusedProgram
+from trialboot.host import confined
 from trialboot.host.door import Host
 from trialboot.host.programs import Ran, run_check
-from trialboot.readers.loadedprograms import read_loaded
-from trialboot.readers.probes import read_probes
-from trialboot.verify import loadtest
-from trialboot.verify.loadtest import load_confined
 from trialboot.workers import keep_objects
-from trialboot.writers import objects, store
+from trialboot.writers import store
 
 pytestmark = pytest.mark.host
 
@@ -289,7 +289,7 @@ def test_of_an_image_few_objects_are_kept_that_hold_what_is_loaded(
     with _loaded(shipped["a.o"]):
         for _ in range(2):  # there is nothing left to do for the second one
             keep_objects.work(host)
-            kept = store.load(host, loadtest.MANIFEST, Manifest)
+            kept = store.load(host, load_test.MANIFEST, Manifest)
             assert isinstance(kept, Manifest)
             assert [Path(one.name).name for one in kept.objects] == ["bpf_sock.o", "a.o"]
             assert kept.left_out == (
@@ -297,7 +297,7 @@ def test_of_an_image_few_objects_are_kept_that_hold_what_is_loaded(
                 "1 objects whose programs in use others hold too",
             )
             assert "left out: 1 objects that the CNI does not use\n" in capsys.readouterr().out
-            copies = {path.name for path in host.path(objects.FOLDER).iterdir()}
+            copies = {path.name for path in host.path(object_store.FOLDER).iterdir()}
             assert copies == {one.digest for one in kept.objects}
 
 

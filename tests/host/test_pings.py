@@ -7,11 +7,11 @@ from typing import TypeAlias, get_args
 
 import pytest
 
-from tests.host.clusternet import API, DNS, MASQUERADE, OTHERS, Cluster, Routing
+from tests.host.cluster_network import API, DNS, MASQUERADE, OTHERS, Cluster, Routing
 from tests.host.conftest import Inside, sh
-from tests.host.netprocesses import within
+from tests.host.net_processes import within
 from trialboot.config import Config, Prove
-from trialboot.core.verify.pingplan import order_of
+from trialboot.core.verify.ping_plan import order_of
 from trialboot.core.verify.pings import promised_pings
 from trialboot.core.verify.proof import Proof, answers_of, proof_check, remembered
 from trialboot.core.verify.verdict import CheckAnswer

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from tests.host.conftest import Inside, sh
-from tests.host.netprocesses import machine, within
+from tests.host.net_processes import machine, within
 from trialboot.config import Config, Prove
 from trialboot.core.errors import HostError
 from trialboot.core.verify.proof import Proof, proof_check, remembered
@@ -19,7 +19,7 @@ from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host.door import Host
 from trialboot.host.netns import Namespace, namespace_of, own_inode
 from trialboot.host.netns import inside as inside_namespace
-from trialboot.readers.podnetworks import read_pods
+from trialboot.readers.pod_networks import read_pods
 from trialboot.verify.proof import prove
 
 pytestmark = pytest.mark.host

@@ -9,7 +9,7 @@ import pytest
 
 from tests.host.carrier_scripts import START, disk, own_block
 from tests.host.grub_emulator import printed_by_grub
-from trialboot.core.formats.smallfat import SIZE, SmallFat, format_small_fat, parse_small_fat
+from trialboot.core.formats.small_fat import SIZE, SmallFat, format_small_fat, parse_small_fat
 from trialboot.core.loaders.grub import format_environment, parse_environment
 
 MENU = """\

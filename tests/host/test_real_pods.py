@@ -9,7 +9,7 @@ from typing import NamedTuple
 import pytest
 
 from tests.host.conftest import run_inside
-from tests.host.podnode import Boot, Pod, boot
+from tests.host.pod_node import Boot, Pod, boot
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.checks import network_checks
 from trialboot.core.verify.comparison import case_of

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from tests.fakes.folder import write
-from tests.system.clusternode import Node
+from tests.system.cluster_node import Node
 from tests.vm.image import cache
 
 EXAMPLES = Path(__file__).parents[2] / "packaging/examples/ansible"

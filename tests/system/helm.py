@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Final
 
 from tests.system import kubeserver
-from tests.system.madeonce import made_once
+from tests.system.made_once import made_once
 
 CHART: Final = Path(__file__).parents[2] / "packaging/helm/trialboot"
 

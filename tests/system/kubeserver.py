@@ -21,7 +21,7 @@ import pytest
 
 from tests.fakes import kubelet, pki
 from tests.fakes.pki import PKI
-from tests.system.madeonce import made_once
+from tests.system.made_once import made_once
 from tests.system.switch import SERVER, Switch
 from tests.vm import command
 from tests.vm.image import cache

@@ -18,7 +18,7 @@ from typing import Final
 
 import pytest
 
-from tests.system.madeonce import made_once
+from tests.system.made_once import made_once
 from tests.vm import command
 from tests.vm.command import Progress
 from tests.vm.errors import CommandFailed, InfrastructureError

@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from tests.system import rpmreleases
-from tests.system.madeonce import made_once
+from tests.system import rpm_releases
+from tests.system.made_once import made_once
 from tests.system.packages import Installed
 from tests.vm import command
 from tests.vm.image import cache
@@ -111,7 +111,7 @@ def lay(place: Path, suite: str, package: Path, release: str = "") -> None:
     """Put the toys, a release's packages and ours into a root, as the only repository of dnf."""
     key = hashlib.sha256(Path(__file__).read_bytes()).hexdigest()[:16]
     shutil.copytree(made_once(f"rpms-{key}", _build), place / PLACE[1:])
-    rpmreleases.build(release or RELEASE[suite], place / PLACE[1:] / "release")
+    rpm_releases.build(release or RELEASE[suite], place / PLACE[1:] / "release")
     shutil.copy(package, place / PLACE[1:])
     command.output("createrepo_c", "--quiet", place / PLACE[1:])
     host = RpmHost(place, suite)

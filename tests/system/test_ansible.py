@@ -9,7 +9,7 @@ import pytest
 
 from tests.fakes.folder import write
 from tests.system.ansible import CONNECTION, EXAMPLES, FENCE, connect, play, run
-from tests.system.clusternode import Node, furnished, running
+from tests.system.cluster_node import Node, furnished, running
 from tests.system.conftest import PACKAGE, Lend
 from tests.system.switch import Switch
 

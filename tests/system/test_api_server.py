@@ -11,12 +11,12 @@ import pytest
 from tests.fakes import kubelet
 from tests.fakes.kube_cluster import BOARD_PATH, MERGE
 from tests.system.kubeserver import MANIFEST
-from tests.unit.cluster.test_board import entry
 from tests.unit.cluster.test_node import NOTICE, PROVEN, TRIAL
+from tests.unit.features.fleet.test_board_client import entry
 from trialboot.cluster.api import Api, ConflictError
-from trialboot.cluster.board import has_policies, read_board, write_entry
 from trialboot.core.errors import ClusterAwayError, RefusedError
-from trialboot.core.fleet.messages import MAX_BYTES
+from trialboot.features.fleet.board_client import has_policies, read_board, write_entry
+from trialboot.features.fleet.rules.messages import MAX_BYTES
 from trialboot.host.door import utc_now
 from trialboot.workers import node
 from trialboot.writers import store

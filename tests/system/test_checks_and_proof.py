@@ -5,13 +5,13 @@ from typing import Any
 
 from tests.system.conftest import on_each_suite
 from tests.system.nspawn import Machine
-from tests.system.onepod import start_pod
+from tests.system.one_pod import start_pod
 from tests.system.ours import start
 from tests.system.packages import Installed
 from trialboot.core.record import plain
-from trialboot.core.verify.clusterview import Backend, Service
-from trialboot.core.verify.pingplan import PingOrder
-from trialboot.readers.ciliumnodes import PATH as CILIUM_NODES
+from trialboot.core.verify.cluster_view import Backend, Service
+from trialboot.core.verify.ping_plan import PingOrder
+from trialboot.readers.cilium_nodes import PATH as CILIUM_NODES
 from trialboot.verify.proof import ORDER
 
 pytestmark = on_each_suite

@@ -7,7 +7,7 @@ import pytest
 
 from tests.fakes.folder import write
 from tests.system import roots, toys
-from tests.system.clusternode import furnished, running
+from tests.system.cluster_node import furnished, running
 from tests.system.release import PACKAGING, make_key, make_repository
 from tests.system.switch import Switch
 

@@ -14,7 +14,7 @@ from tests.system import roots, toys
 from tests.system.packages import Installed, apt
 from tests.unit.loaders.host_folder import make_node
 from trialboot.core.formats.newc import HEADER, Member, member_at, name_of
-from trialboot.writers.vault import bootsets
+from trialboot.writers.vault import boot_sets
 
 PACKAGES = ("dracut-core", "cpio", "kmod", "mount", "udev")
 HOOK = "99-trialboot.sh"
@@ -40,7 +40,7 @@ def second_initrd(folder: Path) -> bytes:
     """Return what the vault writes beside a kept initrd."""
     node = make_node(folder)
     boot_set = node.boot_set()
-    bootsets.keep(node.host, boot_set, node.sources())
+    boot_sets.keep(node.host, boot_set, node.sources())
     second = folder / "boot/trialboot" / boot_set.fingerprint / "firmware.cpio"
     return gzip.decompress(second.read_bytes())
 

@@ -13,7 +13,7 @@ import pytest
 
 from tests.fakes.folder import write
 from tests.system import roots
-from tests.system.clusternode import Node, furnished, running
+from tests.system.cluster_node import Node, furnished, running
 from tests.system.conftest import Lend
 from tests.system.packages import Installed
 from tests.system.switch import Switch

@@ -16,7 +16,11 @@ from tests.system.packages import Installed
 from tests.unit.report.test_state import AT, outlook
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.trial.values import Trial
-from trialboot.core.verify.loadtest import (
+from trialboot.core.verify.verdict import CheckAnswer
+from trialboot.core.words import Outcome
+from trialboot.features.load_test import object_store
+from trialboot.features.load_test.load_test import MANIFEST, RESULT
+from trialboot.features.load_test.rules.result import (
     Accepted,
     KeptObject,
     LoadTest,
@@ -24,12 +28,9 @@ from trialboot.core.verify.loadtest import (
     RefusedProgram,
     load_check,
 )
-from trialboot.core.verify.verdict import CheckAnswer
-from trialboot.core.words import Outcome
 from trialboot.report import state as report
-from trialboot.report.statefile import write_state
-from trialboot.verify.loadtest import MANIFEST, RESULT
-from trialboot.writers import objects, store
+from trialboot.report.state_file import write_state
+from trialboot.writers import store
 
 OTHER_KERNEL = "4.19.0-other"
 CILIUM = "/run/cilium/state"
@@ -49,7 +50,7 @@ systemd-run --unit=programs --service-type=notify -p NotifyAccess=all python3 /s
 HOLD = """
 import subprocess, time
 from pathlib import Path
-from trialboot.host import libbpf
+from trialboot.features.load_test import libbpf
 library = libbpf.find_library()
 def hold(_):
     subprocess.run(["systemd-notify", "--ready"], check=True)
@@ -189,7 +190,7 @@ def test_a_boot_goes_on_after_the_load_test_whatever_becomes_of_it(machine: Mach
     for more in range(1, 7):
         raw = build("too_large") + bytes(more)
         about = {"name": f"{more}.o", "size": len(raw), "shipped": False, "control": Accepted()}
-        kept.append(KeptObject(digest=objects.keep(host, raw), **about))
+        kept.append(KeptObject(digest=object_store.keep(host, raw), **about))
     other = {"release": OTHER_KERNEL, "version": OTHER_KERNEL, "seen": ""}
     manifest = Manifest(boot=BootId("before"), objects=tuple(kept), **other)
     store.save(host, MANIFEST, manifest)

@@ -14,7 +14,7 @@ from tests.system.packages import STARTED_BY_BOOT, STARTED_BY_OTHERS, Installed,
 from trialboot import __version__
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.grub import format_environment, parse_environment
-from trialboot.writers import aptprotection, dropins
+from trialboot.writers import apt_protection, dropins
 
 CFG = "/boot/grub/grub.cfg"
 ENVIRONMENT = "/boot/grub/grubenv"
@@ -199,9 +199,9 @@ def test_after_a_removal_the_host_boots_as_it_did_without_us(debian: Installed) 
 
 
 def test_what_apt_was_told_of_the_known_good_goes_with_us(debian: Installed) -> None:
-    debian.write(aptprotection.FILE, aptprotection.configuration_for("9.9.9-toy").decode())
+    debian.write(apt_protection.FILE, apt_protection.configuration_for("9.9.9-toy").decode())
     debian.apt("remove", "trialboot")
-    assert not debian.exists(aptprotection.FILE)
+    assert not debian.exists(apt_protection.FILE)
 
 
 def test_what_doctor_has_set_goes_with_us_and_what_others_wrote_stays(debian: Installed) -> None:

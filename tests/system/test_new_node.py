@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from tests.fakes.folder import write
-from tests.system.clusternode import CONFIGURATION, furnished, running
+from tests.system.cluster_node import CONFIGURATION, furnished, running
 from tests.system.conftest import Lend
 from tests.system.packages import Installed
 from tests.system.switch import Switch

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.system import ansible, clusternode, roots
-from tests.system.clusternode import CONFIGURATION, Node
+from tests.system import ansible, cluster_node, roots
+from tests.system.cluster_node import CONFIGURATION, Node
 from tests.system.conftest import PACKAGE, Lend
 from tests.system.packages import Installed
 from tests.system.switch import Switch
@@ -34,10 +34,10 @@ def node(bare: Lend, tmp_path: Path) -> Iterator[Node]:
         shutil.copy(RELEASES["0.2.0"].package(), base / "srv/released.deb")
         Installed(base).apt("install", "/srv/released.deb")
         Installed(base).hasten("contract", 5.0)
-        with clusternode.furnished(base, tmp_path / "n1") as place:
+        with cluster_node.furnished(base, tmp_path / "n1") as place:
             settings = f"{CONFIGURATION}[node]\nenabled = false\n"
             (place / "etc/trialboot/trialboot.toml").write_text(settings)
-            with clusternode.running(place, tmp_path / "n1", "n1", switch, 11) as made:
+            with cluster_node.running(place, tmp_path / "n1", "n1", switch, 11) as made:
                 made.machine.wait_for(("trialboot", "status"), f"known-good: {OLD}", timeout=120)
                 made.machine.wait_for(("trialboot", "contract"), "cilium-agent", timeout=120)
                 yield made

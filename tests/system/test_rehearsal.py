@@ -15,10 +15,10 @@ from tests.vm import image as images
 from tests.vm.rehearsing import RehearsingNode, kernel_of, outlook_of
 from tests.vm.stories import BAD, GOOD
 from trialboot.core.nextboot.compare import objections
-from trialboot.core.nextboot.guest import FOLDER
-from trialboot.core.nextboot.rehearsal import Rehearsal, rows_of
 from trialboot.core.words import Outcome
-from trialboot.nextboot.rehearsed import RECORD
+from trialboot.features.rehearsal.last_result import RECORD
+from trialboot.features.rehearsal.rules.guest import FOLDER
+from trialboot.features.rehearsal.rules.result import Rehearsal, rows_of
 from trialboot.writers import store
 
 pytestmark = pytest.mark.long

@@ -12,7 +12,7 @@ import pytest
 
 from tests.system import roots
 from tests.system.conftest import OLDER
-from tests.system.madeonce import made_once
+from tests.system.made_once import made_once
 from tests.system.packages import Installed, apt
 from tests.system.release import PACKAGING, make_key, make_repository
 from tests.vm import command

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.system import clusternode, nextrelease, roots, toys
-from tests.system.clusternode import CONFIGURATION, Node
+from tests.system import cluster_node, next_release, roots, toys
+from tests.system.cluster_node import CONFIGURATION, Node
 from tests.system.conftest import PACKAGE
 from tests.system.packages import apt
 from tests.system.switch import Switch
@@ -36,10 +36,10 @@ def node(package: Path, tmp_path: Path) -> Iterator[Node]:
         toys.lay(place)
         roots.chroot_run(place, ("apt-get", "-q", "update"))
         roots.chroot_run(place, apt("install", PACKAGE))
-        with clusternode.furnished(place, tmp_path / "joining") as joining:
+        with cluster_node.furnished(place, tmp_path / "joining") as joining:
             (joining / "etc/trialboot/trialboot.toml").write_text(CONFIGURATION)
-            with clusternode.proven(joining, tmp_path / "proven") as proven:
-                nextrelease.lay(proven, TRIXIE)
+            with cluster_node.proven(joining, tmp_path / "proven") as proven:
+                next_release.lay(proven, TRIXIE)
                 made = Node(proven, tmp_path, "upgraded", switch)
                 with closing(made.machine):
                     yield made

@@ -11,7 +11,7 @@ from tests.system.conftest import Lend, templates
 from tests.system.packages import SPOOL, STARTED_BY_BOOT, STARTED_BY_OTHERS, units
 from tests.system.rpms import FAIL, KILL, TRIGGERED, RpmHost, file_name
 from trialboot.core.facts import Package
-from trialboot.core.packages.halfinstalled import half_installed
+from trialboot.core.packages.half_installed import half_installed
 from trialboot.core.packages.note import leader_of
 from trialboot.core.packages.transaction import Condition
 from trialboot.host.door import Host

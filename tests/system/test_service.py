@@ -202,7 +202,7 @@ def test_a_repaired_configuration_starts_the_daemon_at_once(machine: Machine) ->
 ASK = """\
 [Service]
 ExecStartPre=/usr/bin/python3 -I -c "from trialboot.host.door import Host; \\
-    from trialboot.writers.rebootflag import raise_flag; raise_flag(Host())"
+    from trialboot.writers.reboot_flag import raise_flag; raise_flag(Host())"
 """
 
 

@@ -14,7 +14,7 @@ from tests.system import roots
 from tests.system.conftest import Lend
 from tests.system.nspawn import Machine
 from tests.unit.workers.standing import stand
-from trialboot.core.commandline import plain_command_line
+from trialboot.core.command_line import plain_command_line
 from trialboot.core.facts import BootId
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import KNOWN_GOOD
@@ -22,7 +22,7 @@ from trialboot.core.trial.marks import needed_by
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
-from trialboot.nextboot.bootmarks import FORETOLD, MARKS, read_foretold, read_marks
+from trialboot.nextboot.boot_marks import FORETOLD, MARKS, read_foretold, read_marks
 from trialboot.readers import kernel
 from trialboot.workers.standstill import GRACE
 from trialboot.writers import store

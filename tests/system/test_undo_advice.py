@@ -18,15 +18,15 @@ from tests.system import roots, rpms, toys
 from tests.system.packages import Installed
 from tests.system.rpms import RpmHost
 from tests.system.toys import Toy
-from tests.unit.core.doctor.hosts import WELL
+from tests.unit.features.doctor.rules.hosts import WELL
 from tests.vm import command
-from trialboot.core.doctor.examined import DoctorRow, Severity
-from trialboot.core.doctor.updates import kernel_updates
 from trialboot.core.facts import Package, Unknown
-from trialboot.core.packages.brought import Brought, brought_by
 from trialboot.core.packages.change import difference
+from trialboot.core.packages.origin import Brought, brought_by
 from trialboot.core.packages.transaction import Transaction
-from trialboot.readers.kernelupdates import parse_status
+from trialboot.features.doctor.kernel_updates import parse_status
+from trialboot.features.doctor.rules.facts import DoctorRow, Severity
+from trialboot.features.doctor.rules.updates import kernel_updates
 from trialboot.readers.packages import read_database
 from trialboot.readers.rpmdb import read_rpm_packages
 

@@ -8,7 +8,7 @@ import pytest
 from tests.host import bpf_loader
 from tests.system.conftest import on_each_suite
 from tests.system.nspawn import Machine
-from tests.system.onepod import start_pod
+from tests.system.one_pod import start_pod
 from tests.system.ours import host_of, load, start
 from tests.system.packages import Installed
 from trialboot.core.trial.events import Judgement

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from tests.fakes.folder import write
-from tests.system.madeonce import made_once
+from tests.system.made_once import made_once
 from tests.unit.workers.debian_host import kernel_image
 from tests.vm import command
 from tests.vm.image import cache
@@ -32,7 +32,7 @@ triggered) echo 'made by dracut' >{INITRD} ;;
 *) dpkg-trigger --no-await toy-initrds ;;
 esac"""
 _LOAD = 12
-# Releases of kernels that are never really booted: tests/system/clusternode.py plays that.
+# Releases of kernels that are never really booted: tests/system/cluster_node.py plays that.
 KERNELS: Final = ("6.12.1-toy", "6.12.2-toy")
 
 

@@ -8,7 +8,7 @@ from typing import Final
 from tests.fakes.folder import folder_host
 from tests.fakes.kernel_images import kernel_image
 from tests.unit.loaders.host_folder import INITRAMFS, PLAIN
-from trialboot.core.loaders.systemdboot import LOADER_VENDOR
+from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
 from trialboot.host.door import Host
 
 MACHINE: Final = "6a9857a393724b7a981ebb5b8495b9ea"

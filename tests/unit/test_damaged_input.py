@@ -13,7 +13,7 @@ from trialboot.config import parse_config
 from trialboot.core.errors import ClusterAwayError, ClusterError, ConfigError, HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.formats.elf import read_sections
-from trialboot.core.formats.handwritten import parse_document
+from trialboot.core.formats.toml_file import parse_document
 from trialboot.core.loaders.uki import ImageSection, UnifiedImage, parse_image
 from trialboot.host.door import Host
 from trialboot.host.kmod import _is_index

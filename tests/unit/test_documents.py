@@ -17,12 +17,12 @@ from trialboot import __version__
 from trialboot.cli import commands as cli
 from trialboot.config import Config
 from trialboot.core import errors
-from trialboot.core.doctor.diagnosis import ROWS
 from trialboot.core.errors import TrialbootError
 from trialboot.core.language import Word
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Level, Phase
 from trialboot.daemon import journal
+from trialboot.features.doctor.rules.diagnosis import ROWS
 from trialboot.report import metrics
 from trialboot.report import state as report
 

@@ -29,8 +29,8 @@ from tests.unit.scenarios.test_scenarios import pytestmark as needs_kmod
 from trialboot.cli import commands as cli
 from trialboot.core.errors import TrialbootError
 from trialboot.core.facts import BootId
-from trialboot.core.loaders.systemdboot import LOADER_VENDOR
-from trialboot.daemon.packageruns import PackageRuns
+from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
+from trialboot.daemon.package_runs import PackageRuns
 from trialboot.workers import snapshot
 
 pytestmark = [*needs_kmod, pytest.mark.deep]

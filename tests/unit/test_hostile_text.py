@@ -23,27 +23,27 @@ from hypothesis import strategies as st
 from tests.fakes.folder import folder_host
 from tests.unit.released import samples
 from tests.unit.report.test_state import WISH, trial
-from trialboot.cli.doctorreport import doctor_screen
 from trialboot.cli.terminal import log, print_json, print_lines, print_screen
 from trialboot.cluster.node import decide_condition, event_body
 from trialboot.core.language import Word
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.plaintext import one_line
+from trialboot.core.plain_text import one_line
 from trialboot.core.trial.node import Notice
-from trialboot.core.trial.notification import document_of, line_of
-from trialboot.core.trial.pasttrial import last_trial, trial_at
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
 from trialboot.daemon import journal
-from trialboot.report import statefile
-from trialboot.report.fleetscreen import fleet_screen
+from trialboot.features.doctor.screen import doctor_screen
+from trialboot.features.fleet.screen import fleet_screen
+from trialboot.features.history.page import trial_page
+from trialboot.features.history.rules.past_trial import last_trial, trial_at
+from trialboot.features.notify.rules.notification import document_of, line_of
+from trialboot.report import state_file
 from trialboot.report.metrics import render
-from trialboot.report.nextscreen import next_screen
-from trialboot.report.page import trial_page
+from trialboot.report.next_screen import next_screen
 from trialboot.report.screens import reboot_lines
-from trialboot.report.statefile import FORMAT
-from trialboot.report.statusscreen import status_screen
-from trialboot.report.whyscreen import why_screen
+from trialboot.report.state_file import FORMAT
+from trialboot.report.status_screen import status_screen
+from trialboot.report.why_screen import why_screen
 
 AGENT: Final = Path(__file__).parents[2] / "agent/trialboot"
 OUR_WORDS: Final = frozenset(str(word) for kind in Word.__subclasses__() for word in kind)
@@ -214,9 +214,9 @@ def test_no_text_of_others_does_anything_where_it_is_shown(name: str, text: str)
 def test_files_for_the_login_are_text(tmp_path: Path) -> None:
     host = folder_host(tmp_path)
     for state in states("".join(NASTY)):
-        statefile.write_state(host, state)
-        statefile.write_notice(host, state)
-        for path in (statefile.STATE_FILE, statefile.MESSAGE_OF_THE_DAY, statefile.NOTICE):
+        state_file.write_state(host, state)
+        state_file.write_notice(host, state)
+        for path in (state_file.STATE_FILE, state_file.MESSAGE_OF_THE_DAY, state_file.NOTICE):
             assert host.path(path).read_text("utf-8").replace("\n", "").isprintable()
 
 

@@ -16,7 +16,7 @@ from functools import partial
 from pathlib import Path
 
 from tests.fakes import pki
-from tests.system import roots, rpmreleases
+from tests.system import roots, rpm_releases
 from tests.vm import command, disklayout, image
 from tests.vm.command import Progress
 from tests.vm.image import Image
@@ -79,7 +79,7 @@ class DnfNode(Node):
 def build() -> Image:
     """Return the machine's image, built first if the cache has none. It needs root rights."""
     root, parts = roots.root("sid", _PACKAGES), image.parts(BOOKWORM)
-    code = [Path(__file__), Path(rpmreleases.__file__)]
+    code = [Path(__file__), Path(rpm_releases.__file__)]
     files = [*code, *image._guest_files(_RECIPE)]
     key = image._key(files, root.name, image._image_key(BOOKWORM))
     folder = image.kept(image.cache() / f"dnf-host-{key}", partial(_build, root, parts))
@@ -100,7 +100,7 @@ def _build(root: Path, parts: Path, draft: Path) -> None:
     (tree / "parts").mkdir()
     for file in (*parts.glob("*/linux-*.deb"), parts / "kernels", parts / "toynic.ko"):
         shutil.copy(file, tree / "parts")
-    rpmreleases.build("fedora-43", tree / "srv/rpms/release")
+    rpm_releases.build("fedora-43", tree / "srv/rpms/release")
     # For the test whether KVM works.
     usual = next((tree / "parts").glob(f"linux-image-{kernels[USUAL]}_*.deb"))
     unpack = f"tar -x -C '{draft}' --strip-components=2 ./boot/{made.kernel(USUAL).name}"

@@ -15,7 +15,7 @@ from tests.vm import image as images
 from tests.vm.node import timeline
 from tests.vm.rehearsing import kernel_of, make_node
 from tests.vm.stories import BAD, GOOD
-from trialboot.cli.rehearsal import rehearsal_screen
+from trialboot.features.rehearsal.command import rehearsal_screen
 from trialboot.report.layout import Style, render
 
 

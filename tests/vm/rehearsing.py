@@ -14,19 +14,20 @@ from typing import Final
 from tests.vm import command
 from tests.vm import image as images
 from tests.vm.image import Image
-from trialboot.core.bootset import BootSet
+from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.formats.newc import HEADER, Member, member_at, name_of
-from trialboot.core.nextboot.guest import FOLDER, Guest, Needs, Plan, qemu_command
-from trialboot.core.nextboot.rehearsal import Rehearsal
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice
-from trialboot.core.verify.loadtest import Accepted, KeptObject, Manifest
+from trialboot.features.load_test import object_store
+from trialboot.features.load_test.rules.result import Accepted, KeptObject, Manifest
+from trialboot.features.rehearsal.guest.image import Contents, write_image
+from trialboot.features.rehearsal.rules.guest import FOLDER, Guest, Needs, Plan, qemu_command
+from trialboot.features.rehearsal.rules.result import Rehearsal
+from trialboot.features.rehearsal.run import rehearse
 from trialboot.host.door import Host
 from trialboot.host.programs import run_check, run_command
-from trialboot.nextboot.rehearsal import rehearse
-from trialboot.writers import objects, store
-from trialboot.writers.guest.image import Contents, write_image
+from trialboot.writers import store
 
 ROOT: Final = "root=UUID=0b5e0f3c-5a0c-4a8e-9a55-0f6f4e0e7c11"
 _ENTRY: Final = """\
@@ -83,7 +84,7 @@ class RehearsingNode:
         kept = []
         for name, content in compiled.items():
             digest = hashlib.sha256(content).hexdigest()
-            self.write(f"{objects.FOLDER}/{digest}", content)
+            self.write(f"{object_store.FOLDER}/{digest}", content)
             kept.append(
                 KeptObject(
                     name=f"/var/run/cilium/state/{name}.o",
@@ -97,7 +98,7 @@ class RehearsingNode:
             boot=BootId("b" * 32), release=self.runs, version="", seen="+".join(compiled),
             objects=tuple(kept),
         )  # fmt: skip
-        store.save(self.host, objects.MANIFEST, manifest)
+        store.save(self.host, object_store.MANIFEST, manifest)
 
     def lie_on_a_disk(self) -> None:
         """Mount a root, as a host with one plain disk has it. The kernels boot with `ROOT`."""

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import os
 
-from trialboot.core.nextboot.guest import Plan
+from trialboot.features.rehearsal.guest.image import Contents, write_image
+from trialboot.features.rehearsal.guest.modules import GuestModules
+from trialboot.features.rehearsal.network_needs import read_needs
+from trialboot.features.rehearsal.rules.guest import Plan
 from trialboot.host.door import Host
-from trialboot.nextboot.networkneeds import read_needs
-from trialboot.writers.guest.image import Contents, write_image
-from trialboot.writers.guest.modules import GuestModules
 
 
 def main() -> None:

@@ -15,7 +15,13 @@ from tests.vm.machine import Extra
 from tests.vm.node import Node, Say, steady_disk
 from tests.vm.releases import TRIXIE_ARM64, USUAL
 from trialboot.core.architecture import architecture_of
-from trialboot.core.nextboot.guest import Guest, Report, failed, parse_report, qemu_command
+from trialboot.features.rehearsal.rules.guest import (
+    Guest,
+    Report,
+    failed,
+    parse_report,
+    qemu_command,
+)
 from trialboot.host.programs import run_check
 
 pytestmark = [pytest.mark.vm, pytest.mark.long]

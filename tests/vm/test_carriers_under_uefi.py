@@ -14,7 +14,7 @@ import pytest
 
 from tests.host.carrier_scripts import disk, own_block
 from tests.vm import command, packages, qemu, releases
-from trialboot.core.formats.smallfat import SmallFat, format_small_fat
+from trialboot.core.formats.small_fat import SmallFat, format_small_fat
 from trialboot.core.loaders.grub import format_environment
 
 pytestmark = [pytest.mark.vm, pytest.mark.long]

@@ -158,9 +158,9 @@ def _assert_packages_have_their_trees(
 ON_VFAT = """\
 from pathlib import Path
 from trialboot.host.hashes import file_sha256
-from trialboot.core.bootset import BootSet
+from trialboot.core.boot_set import BootSet
 from trialboot.host.door import Host, utc_now
-from trialboot.writers.vault import bootsets
+from trialboot.writers.vault import boot_sets
 
 root = Path("/boot/efi/try")
 host = Host(root=root, now=utc_now)
@@ -172,15 +172,15 @@ kernel, initrd = map(file_sha256, files)
 boot_set = BootSet(
     release="6", kernel=kernel, initrd=initrd, modules="", firmware="", command_line=""
 )
-sources = bootsets.Sources(kernel="/boot/vmlinuz", initrds=("/boot/initrd.img",))
+sources = boot_sets.Sources(kernel="/boot/vmlinuz", initrds=("/boot/initrd.img",))
 for _ in range(2):
-    bootsets.keep(host, boot_set, sources)
-bootsets.verify(host, boot_set.fingerprint)
+    boot_sets.keep(host, boot_set, sources)
+boot_sets.verify(host, boot_set.fingerprint)
 kept = root / "boot/trialboot" / boot_set.fingerprint
 assert sorted(p.name for p in kept.iterdir()) == ["initrd.img", "manifest.json", "vmlinuz"]
 assert not (kept / "vmlinuz").samefile(files[0])
-bootsets.drop(host, boot_set.fingerprint)
-assert bootsets.kept(host) == ()
+boot_sets.drop(host, boot_set.fingerprint)
+assert boot_sets.kept(host) == ()
 assert not list(root.rglob(".*.draft"))
 """
 

@@ -11,7 +11,7 @@ from tests.vm.image import Image, build
 from tests.vm.machine import Machine
 from tests.vm.releases import NEXT, OLD, USUAL
 from trialboot.core.loaders.grub import parse_menu
-from trialboot.core.loaders.grubwords import as_script
+from trialboot.core.loaders.grub_lexer import as_script
 from trialboot.core.loaders.menu import Menu, MenuEntry
 
 pytestmark = pytest.mark.vm

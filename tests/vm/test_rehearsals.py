@@ -13,11 +13,12 @@ from tests.vm.rehearsal.machines import Kernel, fetch_tools, read_node, replay, 
 from tests.vm.rehearsing import ROOT, RehearsingNode, kernel_of, make_node
 from tests.vm.releases import OLD
 from tests.vm.stories import BAD, GOOD
-from trialboot.core.nextboot.guest import FOLDER, Needs, Report, Step, failed
-from trialboot.core.nextboot.rehearsal import has_taken_all
-from trialboot.core.verify.loadtest import Accepted, Manifest, RefusedProgram
-from trialboot.nextboot.machines import EntryFiles, Machines
-from trialboot.writers import objects, store
+from trialboot.features.load_test import object_store
+from trialboot.features.load_test.rules.result import Accepted, Manifest, RefusedProgram
+from trialboot.features.rehearsal.rules.guest import FOLDER, Needs, Report, Step, failed
+from trialboot.features.rehearsal.rules.result import has_taken_all
+from trialboot.features.rehearsal.virtual_machines import EntryFiles, Machines
+from trialboot.writers import store
 
 pytestmark = pytest.mark.vm
 
@@ -102,7 +103,7 @@ FORMS = ("cilium", "iproute2", "iproute2_in_memory", "iproute2_set_retval", "ipr
 def _ask(node: RehearsingNode) -> Report:
     """Boot the kernel that the node runs in a small virtual machine, and load what is kept."""
     host = node.host
-    manifest = store.load(host, objects.MANIFEST, Manifest)
+    manifest = store.load(host, object_store.MANIFEST, Manifest)
     assert isinstance(manifest, Manifest)
     host.path(FOLDER).mkdir(parents=True)
     machines = Machines(host, lambda guest: node._run(guest, 300.0), manifest, lambda _: Needs())

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.system import nextrelease
+from tests.system import next_release
 from tests.vm import image as images
 from tests.vm import loaderfiles, packages, stories
 from tests.vm.machine import Extra, Hardware
@@ -35,7 +35,7 @@ def test_debian_13_comes_over_an_armed_machine(package: Path, tmp_path: Path, sa
         status.write_text(node.read("/var/lib/dpkg/status"))
     # What this machine's full upgrade wants: it has no network.
     disk = Extra("next", tmp_path / "next.ext4", read_only=True)
-    packages.write_disk(disk.path, 1024, nextrelease.repository(status, TRIXIE, KERNEL))
+    packages.write_disk(disk.path, 1024, next_release.repository(status, TRIXIE, KERNEL))
     with Node(image, tmp_path / "node", say, begin, Hardware(extras=(disk,))) as node:
         stories.boot_known_good(node)
         node.exec("mkdir /next && mount /dev/disk/by-id/virtio-next /next")

@@ -4,7 +4,7 @@ import traceback
 from typing import Final
 
 from trialboot.cli.commands import main as run
-from trialboot.host.collector import collect_rarely
+from trialboot.host.garbage_collector import collect_rarely
 from trialboot.host.output import complain
 
 FAULT: Final = 70

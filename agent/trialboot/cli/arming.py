@@ -1,4 +1,4 @@
-"""Implements the commands that judge a host's protection and use the result: doctor, arm, disarm.
+"""Implements `trialboot arm` and `disarm`, which change the mode in the configuration.
 
 They run as root in the operator's process, so they work without the daemon.
 """
@@ -11,18 +11,9 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
-from trialboot.cli import doctor_settings
 from trialboot.cli.configuration import why_closed
 from trialboot.cli.daemon import FOR_ROOT, MANAGER, why_no_answer
-from trialboot.cli.doctorreport import (
-    accept_command,
-    armed_headline,
-    doctor_screen,
-    findings,
-    json_of,
-)
-from trialboot.cli.examination import examine
-from trialboot.cli.terminal import ask, log, print_json, print_screen, style_for
+from trialboot.cli.terminal import ask, log, style_for
 from trialboot.config import (
     DISARMED,
     PATH,
@@ -34,19 +25,24 @@ from trialboot.config import (
     read_files,
     read_mode,
 )
-from trialboot.core.doctor.diagnosis import Diagnosis, against_arming, diagnose
-from trialboot.core.doctor.examined import SeenBoard
 from trialboot.core.errors import ConfigError, HostError, LoaderError, TrialbootError
-from trialboot.core.facts import Unknown
-from trialboot.core.formats.handwritten import decode, encode
 from trialboot.core.formats.settings import flat
+from trialboot.core.formats.toml_file import decode, encode
 from trialboot.core.protection import is_below
 from trialboot.core.words import Level
+from trialboot.features.doctor.examination import examine
+from trialboot.features.doctor.rules.diagnosis import Diagnosis, against_arming, diagnose
+from trialboot.features.doctor.rules.facts import SeenBoard
+from trialboot.features.doctor.screen import (
+    accept_command,
+    armed_headline,
+    findings,
+)
 from trialboot.host.door import Host
 from trialboot.host.files import errors_as, write_durably
 from trialboot.host.output import write
 from trialboot.host.systemd import start_ours
-from trialboot.report.absence import is_daemon_away, is_shutting_down
+from trialboot.report.daemon_down import is_daemon_away, is_shutting_down
 from trialboot.report.layout import Block, Command, Headline, Tone, render
 from trialboot.writers import dropins
 
@@ -55,36 +51,6 @@ _OVERRIDE: Final = b"""\
 # "trialboot arm" removes it.
 mode = "observe"
 """
-
-
-def doctor(
-    host: Host,
-    *,
-    as_json: bool,
-    exit_code: bool,
-    to_set: str | None,
-    to_unset: str | None,
-    verbose: bool = False,
-) -> int:
-    """Print which failures this host survives, and what can be improved; or improve one thing."""
-    if to_set:
-        return doctor_settings.write(host, dropins.DoctorSetting(to_set))
-    if to_unset:
-        return doctor_settings.remove(host, dropins.DoctorSetting(to_unset))
-    diagnosis = diagnose(examine(host))
-    if as_json:
-        print_json(json_of(diagnosis))
-    else:
-        print_screen(doctor_screen(diagnosis, verbose=verbose))
-    return _exit_code(host, diagnosis) if exit_code else 0
-
-
-def _exit_code(host: Host, diagnosis: Diagnosis) -> int:
-    """Return 0 if changes can be tried on this host, 1 if not, 2 if that is not known."""
-    if isinstance(diagnosis.level, Unknown):
-        return 2
-    least = read_config(host).boot.least_protection
-    return int(bool(against_arming(diagnosis)) or is_below(diagnosis.level, least.level))
 
 
 def arm(host: Host, *, accepted: str | None) -> int:

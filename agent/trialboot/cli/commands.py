@@ -27,7 +27,7 @@ from trialboot.cli.arguments import (
 from trialboot.cli.parser import Subcommand, build_parser, parse
 from trialboot.cli.terminal import log
 from trialboot.core.errors import HostError, TrialbootError
-from trialboot.core.plaintext import typed
+from trialboot.core.plain_text import typed
 from trialboot.core.words import Level
 from trialboot.host.door import Host
 from trialboot.writers.dropins import DoctorSetting
@@ -38,7 +38,7 @@ _LEVELS: Final = [str(level) for level in Level if level is not Level.NONE]
 GROUPS: Final = {
     "Look": (
         Subcommand(
-            "showing.status",
+            "cli.status.status",
             "show whether this node is fine, waits, or needs you (the default)",
             "trialboot status --watch",
             JSON,
@@ -48,7 +48,7 @@ GROUPS: Final = {
             flag("--exit-code", "for monitoring: exit with 1 warning, 2 critical, 3 unknown"),
         ),
         Subcommand(
-            "showing.following",
+            "cli.status.following",
             "show what the next boot will change",
             "trialboot next --verbose",
             JSON,
@@ -58,23 +58,26 @@ GROUPS: Final = {
             names="next",
         ),
         Subcommand(
-            "showing.why",
+            "cli.status.why",
             "show the last trial: its cause, its result, and what to do",
             "trialboot why --json | jq -r .failure.why",
             JSON,
             VERBOSE,
         ),
         Subcommand(
-            "history.history", "list past boots and their duration", "trialboot history", JSON
+            "features.history.command.history",
+            "list past boots and their duration",
+            "trialboot history",
+            JSON,
         ),
         Subcommand(
-            "fleet.fleet",
+            "features.fleet.command.fleet",
             "show what other nodes report about the pending change",
             "trialboot fleet",
             JSON,
         ),
         Subcommand(
-            "report.report",
+            "features.history.report_command.report",
             "write one trial as an HTML page, for a ticket",
             "trialboot report --output incident.html",
             option("--boot", default="", metavar="ID", help="a boot id, or its first digits"),
@@ -83,7 +86,7 @@ GROUPS: Final = {
     ),
     "Set up": (
         Subcommand(
-            "arming.doctor",
+            "features.doctor.command.doctor",
             "show whether this host can be armed, and what it recovers from",
             "trialboot doctor --set panic",
             JSON,
@@ -103,7 +106,7 @@ GROUPS: Final = {
             ),
         ),
         Subcommand(
-            "arming.arm",
+            "cli.arming.arm",
             "let trialboot act: changed boots become trials",
             "trialboot doctor && trialboot arm",
             option(
@@ -115,13 +118,13 @@ GROUPS: Final = {
             ),
         ),
         Subcommand(
-            "arming.disarm",
+            "cli.arming.disarm",
             "give the boot loader back to the host; only read, judge and report",
             "trialboot disarm",
             names="disarm observe",
         ),
         Subcommand(
-            "configuration.show_or_check",
+            "cli.configuration.show_or_check",
             "show the configuration in force, or its mistakes",
             "trialboot config --check new.toml",
             JSON,
@@ -144,20 +147,20 @@ GROUPS: Final = {
             names="config",
         ),
         Subcommand(
-            "installation.install",
+            "features.install.command.install",
             "install the daemon on a host without trialboot's package",
             "trialboot install --dry-run",
             flag("--dry-run", "only print what would be written"),
         ),
         Subcommand(
-            "installation.uninstall",
+            "features.install.command.uninstall",
             "give the boot loader back, and remove what was installed",
             "trialboot uninstall",
         ),
     ),
     "Test": (
         Subcommand(
-            "may_reboot.may_reboot",
+            "cli.may_reboot.may_reboot",
             "answer whether a reboot is safe now; exits with 0 yes, 1 no, 3 the change waits",
             "trialboot may-reboot --wait 1h && systemctl reboot",
             JSON,
@@ -170,7 +173,7 @@ GROUPS: Final = {
             ),
         ),
         Subcommand(
-            "kured.kured",
+            "cli.kured.kured",
             "serve as kured's sentinel command, or as its init container",
             "trialboot kured sentinel",
             option(
@@ -181,27 +184,27 @@ GROUPS: Final = {
             flag("--uncordon", "with wait: remove kured's cordon as soon as the trial is proven"),
         ),
         Subcommand(
-            "standalone.verify",
+            "cli.standalone.verify",
             "judge this boot now; exits with 0 sound, 1 worse, 2 unsure",
             "trialboot verify --verbose",
             JSON,
             VERBOSE,
         ),
         Subcommand(
-            "rehearsal.rehearse",
+            "features.rehearsal.command.rehearse",
             "test the next kernel without a reboot; exits with 0 accepted, 1 refused, 2 not known",
             "trialboot rehearse && systemctl reboot",
             JSON,
         ),
         Subcommand(
-            "standalone.contract",
+            "cli.standalone.contract",
             "show what this node promises",
             "trialboot contract | grep route",
             JSON,
             flag("--forget", "set the contract aside; the next sound verdict learns a new one"),
         ),
         Subcommand(
-            "drill.drill",
+            "cli.drill.drill",
             "make this host fail on purpose, to test that it recovers",
             "trialboot drill network",
             option(
@@ -211,7 +214,7 @@ GROUPS: Final = {
             flag("--call-off", "cancel a drill that waits for its boot"),
         ),
         Subcommand(
-            "standalone.run",
+            "cli.standalone.run",
             "run in the foreground, in observe mode",
             "trialboot run --once",
             option("--port", type=port, default=9477, help="for the metrics (default 9477)"),
@@ -220,7 +223,7 @@ GROUPS: Final = {
     ),
     "Decide": (
         Subcommand(
-            "requests.hold",
+            "cli.requests.hold",
             "try no change until released, or until a time",
             "trialboot hold --until 2d database migration",
             REASON,
@@ -232,31 +235,33 @@ GROUPS: Final = {
                 help="2d, 12h, or a time like 2026-12-24T06:00",
             ),
         ),
-        Subcommand("requests.release", "try changes again", "trialboot release --yes", YES),
+        Subcommand("cli.requests.release", "try changes again", "trialboot release --yes", YES),
         Subcommand(
-            "requests.retry",
+            "cli.requests.retry",
             "let boot sets that have failed here be tried again",
             "trialboot retry",
         ),
         Subcommand(
-            "requests.allow", "try a boot set although a pre-check refuses it", "trialboot allow"
+            "cli.requests.allow",
+            "try a boot set although a pre-check refuses it",
+            "trialboot allow",
         ),
         Subcommand(
-            "requests.go_alone",
+            "cli.requests.go_alone",
             "try the change at the next reboot, whatever other nodes report",
             "trialboot go-alone urgent security fix",
             REASON,
             YES,
         ),
         Subcommand(
-            "requests.roll_back",
+            "cli.requests.roll_back",
             "declare this boot bad, and reboot into the known-good",
             "trialboot roll-back packet loss on eth0",
             REASON,
             YES,
         ),
         Subcommand(
-            "requests.bless",
+            "cli.requests.bless",
             "declare this boot good, and make it the known-good",
             "trialboot bless checked by hand",
             REASON,
@@ -276,9 +281,9 @@ def main(argv: Sequence[str] | None = None, host: Host | None = None) -> int:
     options = parse(GROUPS, sys.argv[1:] if argv is None else argv)
     if "reason" in options:
         options["reason"] = typed(" ".join(options["reason"]))
-    module, _, name = options.pop("function").partition(".")
+    module, _, name = options.pop("function").rpartition(".")
     try:
-        carry_out = getattr(import_module(f"trialboot.cli.{module}"), name)
+        carry_out = getattr(import_module(f"trialboot.{module}"), name)
         return int(carry_out(host or Host(), **options))
     except TrialbootError as error:
         log(f"trialboot: {error}")

@@ -9,12 +9,12 @@ from typing import Final
 from trialboot.cli.terminal import log, print_answer, print_json, print_lines
 from trialboot.config import PATH, drop_ins, parse_files, parse_settings, read_files
 from trialboot.core.errors import ConfigError, HostError
-from trialboot.core.formats.handwritten import Mistake, parse_document
-from trialboot.core.formats.rightform import as_toml
 from trialboot.core.formats.settings import flat
+from trialboot.core.formats.suggestions import as_toml
+from trialboot.core.formats.toml_file import Mistake, parse_document
 from trialboot.host.door import Host
-from trialboot.readers.operatorprograms import CHECKS, NOTIFIERS, read_checks, read_notifiers
-from trialboot.report.statefile import without_names
+from trialboot.readers.operator_programs import CHECKS, NOTIFIERS, read_checks, read_notifiers
+from trialboot.report.state_file import without_names
 from trialboot.verify import amendments
 
 _HIDDEN: Final = ("/home", "/root", "/run/user")

@@ -4,7 +4,7 @@ from typing import Any, Final
 
 from trialboot.core.errors import HostError
 from trialboot.host.door import Host
-from trialboot.report.absence import is_daemon_away, why_away
+from trialboot.report.daemon_down import is_daemon_away, why_away
 
 MANAGER: Final = ("org.trialboot1", "/org/trialboot1", "org.trialboot1.Manager")
 FOR_ROOT: Final = "only root may do that: run it with sudo"

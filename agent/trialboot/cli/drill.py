@@ -9,13 +9,13 @@ from trialboot.config import read_config
 from trialboot.core.errors import HostError
 from trialboot.core.loaders.menu import KEXEC, Menu
 from trialboot.core.trial.drill import why_not_steady
-from trialboot.core.trial.drillboot import against_failure
+from trialboot.core.trial.drill_boot import against_failure
 from trialboot.core.trial.values import Failure
 from trialboot.core.words import Level, Phase
 from trialboot.host.door import Host
 from trialboot.loaders import safety_facts
 from trialboot.loaders.menu_files import read_menu
-from trialboot.report import statefile
+from trialboot.report import state_file
 from trialboot.writers import power
 
 PATIENCE: Final = 900.0
@@ -35,7 +35,7 @@ def drill(host: Host, *, failure: str, yes: bool, call_off: bool) -> int:
     if call_off:
         return _call_off(host)
     kind = Failure(failure)
-    state = statefile.read_state(host)
+    state = state_file.read_state(host)
     if against := _why_no_drill(host, kind, state):
         raise HostError(f"no drill was started: {against}")
     refuse_early(host, "drill", failure)
@@ -55,7 +55,7 @@ def drill(host: Host, *, failure: str, yes: bool, call_off: bool) -> int:
 
 def _call_off(host: Host) -> int:
     """Cancel a pending drill, or end the boot in which a drill has cut off the network."""
-    drill = statefile.read_state(host)["drill"]
+    drill = state_file.read_state(host)["drill"]
     call_daemon(host, "CallOffDrill", "by the operator")
     if drill and drill.get("cut_off"):
         log("the drill is called off; this host reboots now, into its known-good")
@@ -103,7 +103,7 @@ def _wait_until_ready(host: Host) -> None:
     """Wait until the boot loader is set for the drill. Raises `HostError` if it is not."""
     until, was_there = host.monotonic() + PATIENCE, False
     while host.monotonic() < until:
-        state = statefile.read_state(host)
+        state = state_file.read_state(host)
         waits = state["drill"]
         if waits and waits["ready"]:
             return

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from trialboot.cli.daemon import call_daemon
 from trialboot.cli.may_reboot import may_reboot
-from trialboot.cli.showing import following
+from trialboot.cli.status import following
 from trialboot.cli.terminal import log
 from trialboot.cluster import kured as kureds_cordon
 from trialboot.cluster.api import Api
@@ -15,7 +15,7 @@ from trialboot.config import read_config
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.words import Outcome, Phase
 from trialboot.host.door import Host
-from trialboot.report.following import only_tries_nothing
+from trialboot.report.next_boot import only_tries_nothing
 
 PAUSE: Final = 3.0
 """Seconds between two queries of the daemon. The node is out of service meanwhile."""

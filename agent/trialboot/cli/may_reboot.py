@@ -8,15 +8,15 @@ import os
 from typing import Any, Final
 
 from trialboot.cli.daemon import call_daemon
-from trialboot.cli.looking import with_fleet
+from trialboot.cli.refresh import with_fleet
 from trialboot.cli.terminal import log, print_answer
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.timestamp import seconds_since
 from trialboot.host.door import Host
-from trialboot.nextboot.fleetmemory import REBOOT_INTENT
 from trialboot.report import screens
-from trialboot.report.following import only_tries_nothing
+from trialboot.report.next_boot import only_tries_nothing
 from trialboot.writers import store
+from trialboot.writers.store import REBOOT_INTENT
 
 PAUSE: Final = 10.0
 """Seconds between two queries while waiting. The daemon answers them, not the cluster."""

@@ -7,7 +7,7 @@ from typing import Any, Final, NoReturn
 
 from trialboot import __version__
 from trialboot.cli.arguments import Option
-from trialboot.core.plaintext import visible
+from trialboot.core.plain_text import visible
 from trialboot.core.regex import regex
 from trialboot.host.output import write
 from trialboot.report.layout import Block, Table, Tone, Toned, render, style_of
@@ -30,7 +30,7 @@ class Subcommand:
         self, function: str, text: str, example: str, *options: Option, names: str = ""
     ) -> None:
         self.function = function
-        self.names = (names or function.partition(".")[2].replace("_", "-")).split()
+        self.names = (names or function.rpartition(".")[2].replace("_", "-")).split()
         """Its name, by default that of its function, followed by older aliases."""
         self.text = text
         """What it does. The list of all commands shows it up to the first semicolon."""

@@ -15,7 +15,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.timestamp import timestamp_of
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
-from trialboot.report import statefile
+from trialboot.report import state_file
 from trialboot.report.blame import is_blamed
 
 
@@ -37,7 +37,7 @@ def retry(host: Host) -> int:
 
 def allow(host: Host) -> int:
     """Ask the daemon to try the boot set that a pre-check refuses."""
-    refused = statefile.read_state(host)["refused"]
+    refused = state_file.read_state(host)["refused"]
     if not refused:
         raise HostError("no pre-check has refused the next boot set: there is nothing to allow")
     if refused["obstacles"]:
@@ -80,7 +80,7 @@ def release(host: Host, *, yes: bool) -> int:
 
 def go_alone(host: Host, *, reason: str, yes: bool) -> int:
     """Ask the daemon to try the armed candidate without the fleet's permission."""
-    state = statefile.read_state(host)
+    state = state_file.read_state(host)
     if state["phase"] != Phase.ARMED:
         raise HostError("no change waits for a reboot here: there is nothing to try")
     new = _release(state["candidate"])
@@ -94,7 +94,7 @@ def go_alone(host: Host, *, reason: str, yes: bool) -> int:
 
 def roll_back(host: Host, *, reason: str, yes: bool) -> int:
     """Mark the running boot set as failed, and reboot into the one before it."""
-    state = statefile.read_state(host)
+    state = state_file.read_state(host)
     running = _release(state["running"])
     # An older version's state file has no `previous`. The daemon knows whether there is one.
     before = state.get("known_good" if state["phase"] == Phase.TRIAL else "previous")
@@ -107,7 +107,7 @@ def roll_back(host: Host, *, reason: str, yes: bool) -> int:
 
 def bless(host: Host, *, reason: str, yes: bool) -> int:
     """Make the running boot set the known-good, whatever the verdict."""
-    state = statefile.read_state(host)
+    state = state_file.read_state(host)
     running, verdict = _release(state["running"]), state["verdict"]
     judged = f"its verdict is {verdict['outcome']}" if verdict else "it has no verdict yet"
     announcement = f"{running} will be the known-good by your decision; {judged}."

@@ -7,9 +7,9 @@ import socket
 from collections.abc import Mapping
 from typing import Final
 
-from trialboot.cli.statenow import state_of_now
+from trialboot.cli.state_now import state_of_now
 from trialboot.cli.terminal import log, print_json, print_lines, print_screen, progress_line
-from trialboot.cli.verdictreport import NO_PERMISSION, contract_lines, verdict_screen
+from trialboot.cli.verdict_report import NO_PERMISSION, contract_lines, verdict_screen
 from trialboot.config import Mode, read_config
 from trialboot.core.errors import HostError, TrialbootError
 from trialboot.core.facts import Unknown
@@ -24,11 +24,11 @@ from trialboot.host.door import Host
 from trialboot.nextboot.outlook import read_outlook_now
 from trialboot.readers.ebpf_objects import read_objects
 from trialboot.report.metrics import render
-from trialboot.report.nextscreen import next_screen
-from trialboot.report.responder import serve
+from trialboot.report.metrics_server import serve
+from trialboot.report.next_screen import next_screen
 from trialboot.report.rows import minutes
-from trialboot.report.statefile import without_names
-from trialboot.verify import learned, proof, verification
+from trialboot.report.state_file import without_names
+from trialboot.verify import contract_store, proof, verification
 from trialboot.verify.amendments import read_amendments
 from trialboot.writers import store
 
@@ -51,7 +51,7 @@ def verify(host: Host, *, as_json: bool, verbose: bool = False) -> int:
 
 
 def _judge_now(host: Host) -> Judgement:
-    config, newest = read_config(host), learned.newest_contract(host)
+    config, newest = read_config(host), contract_store.newest_contract(host)
     if isinstance(newest, Unknown) and NO_PERMISSION in newest.why:  # waiting would not help
         why = "only root may read what this node promises: run «trialboot verify»"
         verdict = Verdict(outcome=Outcome.UNSURE, reasons=(why,))
@@ -69,7 +69,7 @@ def contract(host: Host, *, as_json: bool, forget: bool) -> int:
     """Print what this node's network promises, with the operator's amendments; or forget it."""
     if forget:
         return _forget(host)
-    newest = learned.newest_contract(host)
+    newest = contract_store.newest_contract(host)
     reached = proof.reached_before(host)
     if as_json:
         known = None if isinstance(newest, Unknown) else newest
@@ -86,7 +86,7 @@ def _forget(host: Host) -> int:
 
     The record of which targets answered this node's packets is forgotten with it.
     """
-    if not learned.contracts(host):
+    if not contract_store.contracts(host):
         raise HostError("nothing was learned yet: there is nothing to forget")
     aside = store.set_aside(host, store.CONTRACTS)
     # An empty record shows that this is intended: a missing one would be restored from its copy.

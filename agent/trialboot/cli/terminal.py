@@ -11,11 +11,11 @@ from contextlib import contextmanager
 from typing import Any, Final, TextIO
 
 from trialboot.core.errors import HostError
-from trialboot.core.plaintext import as_json, one_line
+from trialboot.core.plain_text import as_json, one_line
 from trialboot.core.regex import regex
 from trialboot.host.output import write
 from trialboot.report.layout import Block, Style, render, style_of
-from trialboot.report.statefile import FORMAT
+from trialboot.report.state_file import FORMAT
 
 _FOR_ROOT: Final = regex(
     r"(?<=[«(])(?=trialboot (?:allow|arm|bless|contract|disarm|drill|go-alone|history|hold|"

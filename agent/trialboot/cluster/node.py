@@ -21,13 +21,12 @@ from trialboot.cluster.api import (
     table_of,
 )
 from trialboot.cluster.drain import Drain
-from trialboot.cluster.labels import decide_labels, is_retry_requested
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
-from trialboot.core.fleet.clusternodes import CONDITION
-from trialboot.core.fleet.summary import NodeSummary
-from trialboot.core.plaintext import one_line
-from trialboot.core.trial.node import DesiredState, Notice
+from trialboot.core.plain_text import one_line
+from trialboot.core.trial.node import CONDITION, DesiredState, Notice
+from trialboot.features.fleet.node_labels import decide_labels, is_retry_requested
+from trialboot.features.fleet.rules.summary import NodeSummary
 
 OWNERSHIP: Final = cordon.OWNERSHIP
 REPORTER: Final = "trialboot.io"

@@ -20,7 +20,7 @@ from trialboot.cluster.credential import Credential, check_kubelet_file
 from trialboot.cluster.kubeconfig import Kubeconfig, Plugin
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
-from trialboot.core.formats.environmentfile import parse_environment_file
+from trialboot.core.formats.environment_file import parse_environment_file
 from trialboot.core.record import parse, plain
 from trialboot.core.regex import regex
 from trialboot.host.door import Host

@@ -11,12 +11,12 @@ from typing import Final
 
 from trialboot.cluster.api import Api, Body, check_answer, table_of, tables_of
 from trialboot.core.errors import ClusterError
-from trialboot.core.fleet.clusternodes import CONTROL_PLANE_ROLES
-from trialboot.core.plaintext import one_line
+from trialboot.core.plain_text import one_line
 from trialboot.core.regex import regex
 from trialboot.core.sha256 import sha256
 from trialboot.core.timestamp import parse_time
-from trialboot.core.verify.clusterview import Backend, ClusterView, NodePod, PodContainer, Service
+from trialboot.core.trial.node import CONTROL_PLANE_ROLES
+from trialboot.core.verify.cluster_view import Backend, ClusterView, NodePod, PodContainer, Service
 
 _STATIC: Final = "kubernetes.io/config.mirror"
 """The annotation of a static pod. Its value is the hash of the pod's file."""

@@ -2,11 +2,56 @@
 
 from collections.abc import Callable, Iterator
 from typing import Any, Final
+from urllib.parse import urlsplit
 
-from trialboot.core.fleet.fleetlock import is_group, parse_lock_server
+from trialboot.core.dataclass import dataclass
+from trialboot.core.regex import regex
 from trialboot.core.verify.proof import parse_target
 
 _MAX_TARGETS: Final = 16
+_PORTS: Final = {"https": 443, "http": 80}
+_GROUP: Final = regex(r"[a-zA-Z0-9.-]+")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LockServer:
+    """Where a FleetLock server answers."""
+
+    is_secure: bool
+    """HTTPS is used. Without it, anybody on the network path can grant permission."""
+    address: str
+    port: int
+    path: str = ""
+    """The prefix before `/v1/...`, without a trailing slash."""
+
+
+def parse_lock_server(url: str) -> LockServer:
+    """Parse the base URL of a FleetLock server. Raises `ValueError` that names the right form."""
+    if not url.isascii() or not url.isprintable() or " " in url:
+        raise ValueError("a URL must not contain spaces or non-ASCII characters")
+    if "@" in url:
+        raise ValueError("a FleetLock server takes no user and no password")
+    try:
+        parts = urlsplit(url)
+        address, port = parts.hostname, parts.port
+        (address or "").encode("idna")  # rejects what a resolver would: an empty or long label
+    except ValueError as error:
+        raise ValueError(f"{url!r} is not a URL: {error}") from None
+    if parts.scheme not in _PORTS or not address or port == 0:
+        raise ValueError(f"{url!r} is not https://NAME or http://NAME")
+    if "?" in url or "#" in url:
+        raise ValueError(f"{url!r} is not the base URL: leave out what begins with ? or #")
+    return LockServer(
+        is_secure=parts.scheme == "https",
+        address=address,
+        port=port or _PORTS[parts.scheme],
+        path=parts.path.rstrip("/"),
+    )
+
+
+def is_group(name: str) -> bool:
+    """Return whether the protocol allows this name of a group."""
+    return _GROUP.fullmatch(name) is not None
 
 
 def against_address(key: str, value: Any) -> Iterator[tuple[str | None, str]]:

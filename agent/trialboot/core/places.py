@@ -5,4 +5,4 @@ from typing import Final
 STATE: Final = "/var/lib/trialboot"
 RUN: Final = "/run/trialboot"
 STATE_FILE: Final = f"{RUN}/state.json"
-"""For people and tools; `report.statefile` writes it."""
+"""For people and tools; `report.state_file` writes it."""

@@ -13,7 +13,7 @@ import dbus.service
 from dbus.mainloop.glib import DBusGMainLoop
 
 from trialboot.core.errors import HostError, TrialbootError
-from trialboot.core.plaintext import one_line
+from trialboot.core.plain_text import one_line
 from trialboot.host.door import call_bus
 from trialboot.host.systemd import MANAGER
 from trialboot.host.systemd import NAME as SYSTEMD

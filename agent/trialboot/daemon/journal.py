@@ -11,7 +11,7 @@ from functools import cache
 from typing import Final
 
 from trialboot.core.packages.transaction import Transaction, describe
-from trialboot.core.plaintext import one_line
+from trialboot.core.plain_text import one_line
 from trialboot.core.trial.values import Trial
 from trialboot.core.verify.verdict import Verdict
 

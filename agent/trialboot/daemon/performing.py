@@ -23,7 +23,7 @@ from trialboot.core.trial.actions import (
     Unpin,
 )
 from trialboot.core.trial.events import Booted, DrillCalledOff, Event
-from trialboot.core.trial.giving_back import after, not_given_back
+from trialboot.core.trial.loader_release import after, not_given_back
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.values import Decision, Policy, Trial

@@ -17,20 +17,23 @@ from trialboot.core.trial.events import Event
 from trialboot.core.trial.may_reboot import against_reboot, why_outdated
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.values import Decision
 from trialboot.daemon import journal
 from trialboot.daemon.bus import Bus, Manager
-from trialboot.daemon.fleet import FLEET, FleetLooks
 from trialboot.daemon.jobs import Jobs, Tools
 from trialboot.daemon.judging import VERIFY, Judging
 from trialboot.daemon.loop import Loop
-from trialboot.daemon.nodeobject import NODE
-from trialboot.daemon.notices import NOTIFY
-from trialboot.daemon.rehearsals import REHEARSE, Rehearsals
+from trialboot.daemon.node_object import NODE
 from trialboot.daemon.requests import Request, event_of
 from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.snapshots import SNAPSHOT, Snapshots
 from trialboot.daemon.state import StatePublisher
 from trialboot.daemon.trial import TRY_AGAIN, TrialRunner
+from trialboot.features.fleet.scheduler import FLEET, FleetLooks
+from trialboot.features.history.history_file import read_last_sound_start
+from trialboot.features.history.recorder import Historian
+from trialboot.features.notify.scheduler import NOTIFY, Notices
+from trialboot.features.rehearsal.scheduler import REHEARSE, Rehearsals
 from trialboot.host.door import Host
 from trialboot.host.record_repair import losses
 from trialboot.report.state import View
@@ -42,6 +45,20 @@ RENDER_AGAIN: Final = 1200.0
 """Seconds after which the metrics page is rewritten even without a change: a stale one alerts."""
 AGAIN: Final = 60.0
 """Seconds after which the daemon retries a task that failed with a host error."""
+
+
+class _HistoryAndNotices:
+    """The features that follow the trial, as its `Observer`."""
+
+    def __init__(self, history: Historian, notices: Notices) -> None:
+        self._history, self._notices = history, notices
+
+    def record(self, decision: Decision, outlook: Outlook | None) -> None:
+        self._history.record(decision.trial, outlook)
+        self._notices.learn(decision, outlook.damage if outlook else None)
+
+    def flush(self) -> None:
+        self._notices.hurry()
 
 
 class Daemon:
@@ -61,7 +78,17 @@ class Daemon:
         self._jobs = jobs = Jobs(host, bus, loop, publisher)
         tools = Tools(host, loop, publisher, jobs)
         self._snapshots = snapshots = Snapshots(tools)
-        self._runner = runner = TrialRunner(tools, snapshots, settings, lambda: self._stopping)
+        decision = store.load_decision(host)
+        self._notices = Notices(tools, decision)
+        observer = _HistoryAndNotices(Historian(host, host.boot_id()), self._notices)
+        self._runner = runner = TrialRunner(
+            tools,
+            snapshots,
+            settings,
+            lambda: self._stopping,
+            observer=observer,
+            decision=decision,
+        )
         self._fleet = FleetLooks(
             tools,
             runner.boot,
@@ -85,7 +112,7 @@ class Daemon:
         self._do("finish", self._runner.finish)
         # An earlier boot may not have reached the API server.
         self._do("node", self._runner.node.start)
-        self._do("notify", self._runner.notices.start)
+        self._do("notify", self._notices.start)
         self._do("snapshot", self._snapshots.begin)
         while not self._stopping:
             self._act_on_timers()
@@ -149,7 +176,7 @@ class Daemon:
             "verify": self._verifications.begin,
             "network": self._verifications.begin_after_jobs,
             "node": self._runner.node.start,
-            "notify": self._runner.notices.start,
+            "notify": self._notices.start,
             "fleet": self._fleet.start,
             "rehearse": self._rehearsals.begin,
             "finish": self._runner.finish,
@@ -197,7 +224,7 @@ class Daemon:
             SNAPSHOT: self._use_snapshot,
             VERIFY: self._judging.end,
             NODE: self._end_delivery,
-            NOTIFY: self._runner.notices.end,
+            NOTIFY: self._notices.end,
             FLEET: self._fleet.end,
             REHEARSE: self._use_rehearsal,
         }
@@ -329,7 +356,7 @@ class Daemon:
             transactions=snapshots.runs.journal,
             ends=store.load_ends(self._host),
             probation_seconds=runner.probation_seconds,
-            last_sound_start=runner.last_sound_start,
+            last_sound_start=read_last_sound_start(self._host, trial),
             asked=self._fleet.asked,
             is_member=self._fleet.is_member,
             no_permission=no_permission,

@@ -6,7 +6,7 @@ from typing import Final
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId
-from trialboot.core.plaintext import typed
+from trialboot.core.plain_text import typed
 from trialboot.core.timestamp import NEVER, Timestamp, timestamp_of
 from trialboot.core.trial import events
 from trialboot.core.trial.events import Event

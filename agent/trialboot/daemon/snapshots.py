@@ -14,7 +14,7 @@ from trialboot.core.packages.transaction import Transaction
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.outlook import Outlook
 from trialboot.daemon.jobs import Tools
-from trialboot.daemon.packageruns import PackageRuns
+from trialboot.daemon.package_runs import PackageRuns
 from trialboot.host.inotify import (
     IN_CLOSE_WRITE,
     IN_CREATE,

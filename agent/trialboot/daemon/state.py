@@ -6,14 +6,14 @@ from typing import Final
 
 from trialboot.core.errors import RefusedError, StoreError
 from trialboot.core.facts import Unknown
-from trialboot.core.plaintext import as_json, one_line
+from trialboot.core.plain_text import as_json, one_line
 from trialboot.core.words import read_as
 from trialboot.daemon import journal
 from trialboot.daemon.loop import Loop
 from trialboot.host.door import Host
 from trialboot.host.systemd import why_it_failed
 from trialboot.report import state as report
-from trialboot.report import statefile
+from trialboot.report import state_file
 from trialboot.writers import store
 
 RENDER_AFTER: Final = 10.0
@@ -93,7 +93,7 @@ class StatePublisher:
         """Write the state file, and request a new metrics page."""
         state = report.state_of(self._view())
         try:
-            statefile.write_state(self._host, state)
+            state_file.write_state(self._host, state)
         except OSError as error:  # a full /run must not end the daemon
             journal.log(f"{store.STATE_FILE} was not updated: {error.strerror}")
         self._loop.set_timer("render", RENDER_AFTER)
@@ -106,4 +106,4 @@ class StatePublisher:
     def write_notice(self) -> None:
         """Write what the next boot changes for the terminal in which packages were changed."""
         with suppress(OSError):
-            statefile.write_notice(self._host, report.state_of(self._view()))
+            state_file.write_notice(self._host, report.state_of(self._view()))

@@ -5,10 +5,10 @@ An action that fails is performed again later.
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from typing import Final
+from typing import Final, Protocol
 
 from trialboot.config import Mode
-from trialboot.core.bootset import Fingerprint
+from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import (
     HostError,
     NotGivenBackError,
@@ -31,26 +31,23 @@ from trialboot.core.trial.actions import (
     Secure,
     Unpin,
 )
-from trialboot.core.trial.counting import counter_of
+from trialboot.core.trial.after_downgrade import only_reports
+from trialboot.core.trial.counters import counter_of
 from trialboot.core.trial.events import Event
 from trialboot.core.trial.guard import seen_again
-from trialboot.core.trial.holding import is_past, seconds_until_look
+from trialboot.core.trial.hold_expiry import is_past, seconds_until_look
 from trialboot.core.trial.outlook import Outlook, booted_of
-from trialboot.core.trial.recalling import only_reports
 from trialboot.core.trial.values import AT_REST, Decision, Policy, is_condemned
 from trialboot.core.words import Phase
 from trialboot.daemon import journal, performing
 from trialboot.daemon.clock import ClockWatch, UnknownTime
-from trialboot.daemon.history import Historian
 from trialboot.daemon.jobs import Jobs, Tools
-from trialboot.daemon.nodeobject import NodeObject
-from trialboot.daemon.notices import Notices
+from trialboot.daemon.node_object import NodeObject
 from trialboot.daemon.reboots import Reboots
 from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.snapshots import Snapshots
 from trialboot.host.door import Host
 from trialboot.nextboot import drill
-from trialboot.report.historyfile import read_last_sound_start
 from trialboot.writers import power, store
 
 TRY_AGAIN: Final = 300.0
@@ -71,6 +68,16 @@ _NOT_GIVEN_BACK: Final = (
 )
 
 
+class Observer(Protocol):
+    """Follows the trial, and cannot change or stop it: no method raises."""
+
+    def record(self, decision: Decision, outlook: Outlook | None) -> None:
+        """Handle the current decision, which may be the same as at the last call."""
+
+    def flush(self) -> None:
+        """Send what is pending, for some seconds at most: the host reboots next."""
+
+
 class TrialRunner:
     """The trial, what its decisions depend on, and the effects of its actions.
 
@@ -84,16 +91,18 @@ class TrialRunner:
         snapshots: Snapshots,
         settings: CurrentConfig,
         stopping: Callable[[], bool],
+        *,
+        observer: Observer,
+        decision: Decision,
     ) -> None:
         self._host, self._loop, self._publisher, self._jobs = tools
         self._snapshots = snapshots
         self._settings = settings
+        self._observer = observer
         self.boot: BootId = tools.host.boot_id()
-        self._historian = Historian(tools.host, self.boot)
-        self.decision: Decision = store.load_decision(tools.host)
+        self.decision = decision
         self.outlook: Outlook | None = None
         """What the last snapshot has found."""
-        self.notices = Notices(tools, self.decision)
         self.node = NodeObject(tools, lambda: settings.config.node.enabled)
         self._unknown = UnknownTime(tools.host)
         self._clock = ClockWatch(tools.host)
@@ -122,11 +131,6 @@ class TrialRunner:
         return trial.boot == self.boot and trial.running is not None
 
     @property
-    def last_sound_start(self) -> Timestamp:
-        """When the last sound boot before a failed trial began, as `View` needs it."""
-        return read_last_sound_start(self._host, self.decision.trial)
-
-    @property
     def probation_seconds(self) -> float:
         """How long a probation lasts."""
         return self._settings.config.policy.probation_seconds
@@ -134,7 +138,7 @@ class TrialRunner:
     def end_delivery(self, result: str) -> None:
         """Handle the end of the node worker: the time out of service, a request for a retry."""
         self.node.end(result)
-        self._historian.record(self.decision.trial, self.outlook)
+        self._observer.record(self.decision, self.outlook)
         if self.node.take_retry_request():
             self.advance(events.Retried(at=self._host.moment()))
             self._snapshots.mark_stale()
@@ -343,16 +347,12 @@ class TrialRunner:
 
     def _publish_change(self, before: Decision) -> None:
         trial = self.decision.trial
-        self._historian.record(trial, self.outlook)
+        self._observer.record(self.decision, self.outlook)
         if before.trial.phase is not trial.phase:
             journal.log_phase(before.trial, trial)
         self.node.relabel(trial, self.outlook)
         self._publisher.count(counter_of(before, self.decision))
-        self._notify()
         self._publisher.write()
-
-    def _notify(self) -> None:
-        self.notices.learn(self.decision, self.outlook.damage if self.outlook else None)
 
     # --- effects: called by `performing`
 
@@ -398,10 +398,10 @@ class TrialRunner:
         raise error
 
     def _before_reboot(self) -> None:
-        """Notify the cluster and the operator's programs, for some seconds at most."""
+        """Notify the cluster and the observer, for some seconds at most."""
         self.node.hurry()
-        self._notify()
-        self.notices.hurry()
+        self._observer.record(self.decision, self.outlook)
+        self._observer.flush()
 
 
 def _run_pin_worker(host: Host, jobs: Jobs) -> TrialbootError | None:

@@ -13,7 +13,7 @@ from typing import Final, NamedTuple, TypeAlias
 
 from trialboot.core.architecture import BPF
 from trialboot.core.regex import regex
-from trialboot.host.clibrary import LIBC, checked
+from trialboot.host.c_library import LIBC, checked
 
 Attributes: TypeAlias = ctypes.Array[ctypes.c_char]
 

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from typing import Final, NoReturn, TypeAlias
 
 from trialboot.core.errors import HostError
-from trialboot.host.clibrary import LIBC
+from trialboot.host.c_library import LIBC
 
 Function: TypeAlias = Callable[[], bytes]
 

@@ -9,7 +9,7 @@ from operator import itemgetter
 from pathlib import Path
 from typing import Final, NamedTuple, TypeAlias
 
-from trialboot.core.filetree import Tree
+from trialboot.core.file_tree import Tree
 from trialboot.host.files import named, opened
 
 Cache = MutableMapping[str, str]

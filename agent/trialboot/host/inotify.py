@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from trialboot.core.errors import HostError
-from trialboot.host.clibrary import LIBC
+from trialboot.host.c_library import LIBC
 
 IN_CLOSE_WRITE = 0x8
 IN_MOVED_FROM = 0x40

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.host.clibrary import LIBC, checked
+from trialboot.host.c_library import LIBC, checked
 from trialboot.host.door import Host
 from trialboot.host.files import named, opened, write_durably
 from trialboot.host.mounts import Mount, mount_of, mounts_of

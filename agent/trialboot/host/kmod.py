@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.errors import HostError
-from trialboot.host.clibrary import Functions, bind
+from trialboot.host.c_library import Functions, bind
 
 MAX_MODULE_BYTES: Final = 64 << 20
 """The maximum size of a module file, packed or unpacked, in bytes."""

@@ -9,7 +9,7 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import Final
 
 from trialboot.core.dataclass import dataclass
-from trialboot.host.clibrary import LIBC, checked
+from trialboot.host.c_library import LIBC, checked
 from trialboot.host.door import Host
 from trialboot.host.files import opened
 

@@ -1,6 +1,6 @@
 """Writes to standard output and standard error: a terminal, a pipe, or the journal of a worker.
 
-Nothing else writes there, so that each line of text passes through `core.plaintext`.
+Nothing else writes there, so that each line of text passes through `core.plain_text`.
 """
 
 import os
@@ -8,7 +8,7 @@ import sys
 from typing import TextIO
 
 from trialboot.core.errors import HostError
-from trialboot.core.plaintext import one_line
+from trialboot.core.plain_text import one_line
 
 
 def say(text: str) -> None:

@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.formats.scripthead import against_start
+from trialboot.core.formats.shebang import against_start
 from trialboot.host.door import Host
 
 _MAX_LINKS: Final = 40

@@ -10,11 +10,11 @@ from typing import Final
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.efi import LoadOption, option_after
-from trialboot.core.loaders.systemdboot import can_reboot_on_error, reboots_on_error
+from trialboot.core.loaders.systemd_boot import can_reboot_on_error, reboots_on_error
 from trialboot.host.door import Host
 from trialboot.loaders.boot_files import is_there, read_content
+from trialboot.loaders.errors import known
 from trialboot.loaders.firmware_entries import read_number, read_numbers, read_options
-from trialboot.loaders.raising import known
 from trialboot.loaders.systemd_boot_files import ESP_OR_BOOT, read_loader_info, read_settings
 
 _PROGRAM_LIMIT: Final = 4 << 20

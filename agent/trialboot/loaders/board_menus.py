@@ -7,12 +7,12 @@ from typing import Final
 
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.loaders.configtxt import PiBoot, parse_config_txt
+from trialboot.core.loaders.config_txt import PiBoot, parse_config_txt
 from trialboot.core.loaders.extlinux import parse_extlinux
 from trialboot.core.loaders.menu import Menu, MenuEntry
 from trialboot.host.door import Host
 from trialboot.loaders.boot_files import FIRMWARE, is_there, read_text
-from trialboot.loaders.raising import answering, known
+from trialboot.loaders.errors import answering, known
 
 RASPBERRY_PI: Final = "that of a Raspberry Pi (config.txt)"
 EXTLINUX_CONF: Final = ("/boot/extlinux/extlinux.conf", "/extlinux/extlinux.conf")

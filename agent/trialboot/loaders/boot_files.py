@@ -10,7 +10,7 @@ from typing import Final
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.bls import COUNT_LIMIT, FILE_LIMIT, EntryFile
 from trialboot.core.loaders.grub import BLOCK_SIZE
-from trialboot.core.loaders.grubblock import variables_of
+from trialboot.core.loaders.grub_environment import variables_of
 from trialboot.host.door import Host
 from trialboot.host.mounts import Mount, mounts_of
 

@@ -4,16 +4,16 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from trialboot.core.bootset import Fingerprint
+from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.formats import pe
-from trialboot.core.loaders.keptboot import KeptBoot
+from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, MenuEntry, next_entry
 from trialboot.host.door import Host
 from trialboot.host.files import sync_folder, write_durably
+from trialboot.loaders.errors import known, naming
 from trialboot.loaders.menu_files import host_path
-from trialboot.loaders.raising import known, naming
 
 
 def check_owner(menu: Menu | Unknown, loader: str) -> None:

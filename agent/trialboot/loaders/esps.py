@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.efi import LoadOption, Partition
-from trialboot.core.loaders.espimages import Image, image_in, image_of, partition_of
+from trialboot.core.loaders.esp_images import Image, image_in, image_of, partition_of
 from trialboot.host.door import Host
 from trialboot.host.mounts import Mount, block_size, device_kind, device_name, mount_of, udev_words
 from trialboot.host.raid import ArrayMember, members_below

@@ -15,7 +15,7 @@ from trialboot.core.loaders.efi import (
     parse_option,
     parse_order,
 )
-from trialboot.host import efivariables
+from trialboot.host import efi_variables
 from trialboot.host.door import Host
 
 
@@ -31,19 +31,19 @@ class FirmwareEntry(NamedTuple):
 
 def read_options(host: Host) -> dict[int, LoadOption | Unknown]:
     """Return what each entry starts, by its number."""
-    options = ((boot_number(name), each) for name, each in efivariables.options(host).items())
+    options = ((boot_number(name), each) for name, each in efi_variables.options(host).items())
     return {number: option for number, option in options if number is not None}
 
 
 def read_number(host: Host, variable: str) -> int | Unknown | None:
     """Return the entry that BootNext or BootCurrent names; None without the variable."""
-    value = efivariables.read(host, variable)
+    value = efi_variables.read(host, variable)
     return None if value is None else parse_number(value)
 
 
 def read_numbers(host: Host) -> tuple[int, ...] | Unknown:
     """Return BootOrder. A number may appear twice, and may have no entry."""
-    return parse_order(efivariables.read(host, "BootOrder") or b"")
+    return parse_order(efi_variables.read(host, "BootOrder") or b"")
 
 
 def read_started(host: Host) -> FirmwareEntry | None:
@@ -63,7 +63,7 @@ def read_order(host: Host) -> Iterator[FirmwareEntry]:
 
 def _read_entry(host: Host, number: int) -> FirmwareEntry | None:
     names = dict.fromkeys((f"Boot{number:04X}", f"Boot{number:04x}"))
-    values = (efivariables.read(host, name) for name in names)
+    values = (efi_variables.read(host, name) for name in names)
     option = parse_option(next((value for value in values if value is not None), b""))
     if isinstance(option, Unknown) or is_ours(option):
         return None

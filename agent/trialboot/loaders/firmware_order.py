@@ -3,9 +3,9 @@
 from collections.abc import Iterator, Sequence
 from itertools import takewhile
 
-from trialboot.core.doctor.examined import BootOrder
+from trialboot.core.loaders.boot_path import BootOrder
 from trialboot.core.loaders.efi import ACTIVE, LoadOption, partition_name
-from trialboot.core.loaders.espimages import Image, is_grub
+from trialboot.core.loaders.esp_images import Image, is_grub
 from trialboot.host.door import Host
 from trialboot.loaders.boot_files import is_there
 from trialboot.loaders.esps import Esp, esp_of, find_image, read_esps, with_twin

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.grubstart import LABEL, PARTITION, UUID, MenuPlace
+from trialboot.core.loaders.grub_start import LABEL, PARTITION, UUID, MenuPlace
 from trialboot.core.loaders.menu import Menu, MenuEntry
 from trialboot.core.regex import regex
 from trialboot.host.door import Host

@@ -3,11 +3,11 @@
 from collections.abc import Iterable
 from typing import ClassVar, Final
 
-from trialboot.core.bootset import Fingerprint
+from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.grub import Script
-from trialboot.core.loaders.keptboot import KeptBoot
+from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import (
     GRUB,
     KNOWN_GOOD,
@@ -19,12 +19,13 @@ from trialboot.core.loaders.menu import (
     obstacles,
     wanted_entry,
 )
-from trialboot.core.loaders.savedentry import with_default
+from trialboot.core.loaders.saved_entry import with_default
 from trialboot.host.files import remove_durably, remove_if_empty
 from trialboot.host.journals import why_delayed
 from trialboot.loaders import own_entry, own_menu
 from trialboot.loaders.boot_files import GRUB_CFG, GRUB_FOLDER
 from trialboot.loaders.entries import check_bootable, check_kept, listed, replaced_file
+from trialboot.loaders.errors import naming
 from trialboot.loaders.grub_cfg import Draft, against_drafting, delete_draft, drafting, languages
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE, format_for_grub, with_carrier
@@ -39,7 +40,6 @@ from trialboot.loaders.one_shots.carriers import (
 )
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.loaders.one_shots.lost import forget_lost
-from trialboot.loaders.raising import naming
 
 _MKCONFIG_SECONDS: Final = 300.0
 _OTHER_DEFAULT: Final = (

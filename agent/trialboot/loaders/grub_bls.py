@@ -10,20 +10,20 @@ from os.path import normpath
 from pathlib import Path
 from typing import ClassVar, Final
 
-from trialboot.core.doctor.safety import ENVIRONMENT_BLOCK
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.blscfg import padded_options
-from trialboot.core.loaders.grubwords import as_script
-from trialboot.core.loaders.keptboot import KeptBoot
+from trialboot.core.loaders.grub_lexer import as_script
+from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import GRUB_BLS, KNOWN_GOOD, SAVED, Menu, MenuEntry
-from trialboot.core.loaders.savedentry import (
+from trialboot.core.loaders.saved_entry import (
     FALLBACK,
     ONCE,
     with_default,
     with_fallback,
     without_fallback,
 )
+from trialboot.core.safety import ENVIRONMENT_BLOCK
 from trialboot.host.files import remove_durably
 from trialboot.host.journals import checkpoint_journal, why_delayed
 from trialboot.loaders.boot_files import (
@@ -40,12 +40,12 @@ from trialboot.loaders.entries import (
     listed_known_good,
     replaced_file,
 )
+from trialboot.loaders.errors import known, naming
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.known_good_file import remove_file, write_for_hook
 from trialboot.loaders.menu_files import host_path, read_menu
 from trialboot.loaders.one_shots.environment_block import against_block, give_back, write_block
 from trialboot.loaders.one_shots.second_block import forget_second_once
-from trialboot.loaders.raising import known, naming
 
 _ENTRY: Final = f"/boot/{ENTRIES}/{KNOWN_GOOD}.conf"
 _MAX_LINKS: Final = 8

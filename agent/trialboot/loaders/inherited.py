@@ -10,7 +10,7 @@ from typing import Final
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.bls import FILE_LIMIT
 from trialboot.core.loaders.menu import KNOWN_GOOD, Menu
-from trialboot.core.loaders.ownentry import copied_word, without_copied_words
+from trialboot.core.loaders.own_entry import copied_word, without_copied_words
 from trialboot.host.door import Host
 from trialboot.host.files import write_durably
 from trialboot.loaders.boot_files import (
@@ -20,7 +20,7 @@ from trialboot.loaders.boot_files import (
     names_in,
     read_text,
 )
-from trialboot.loaders.raising import naming
+from trialboot.loaders.errors import naming
 from trialboot.loaders.systemd_boot_files import ESP_OR_BOOT, read_systemd_boot
 
 _COMMAND_LINES: Final = ("/etc/kernel/cmdline", "/usr/lib/kernel/cmdline", "/etc/default/grub")

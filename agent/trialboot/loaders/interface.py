@@ -5,12 +5,12 @@ from collections.abc import Iterable
 from typing import ClassVar
 
 from trialboot.core.dataclass import dataclass
-from trialboot.core.doctor.safety import protection
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId
-from trialboot.core.loaders.keptboot import KeptBoot
+from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import Menu, MenuEntry, without_once
 from trialboot.core.protection import Protection
+from trialboot.core.safety import protection
 from trialboot.host.door import Host
 from trialboot.loaders.entries import (
     against_kernel,
@@ -19,8 +19,8 @@ from trialboot.loaders.entries import (
     check_reached,
     listed,
 )
+from trialboot.loaders.errors import known
 from trialboot.loaders.menu_files import read_menu
-from trialboot.loaders.raising import known
 from trialboot.loaders.safety_facts import read_safety_facts
 
 

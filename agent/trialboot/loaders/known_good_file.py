@@ -8,13 +8,13 @@ import shlex
 from collections.abc import Mapping
 from typing import Final
 
-from trialboot.core.bootset import BootSet
-from trialboot.core.loaders.grubwords import as_script
-from trialboot.core.loaders.keptboot import KeptBoot
+from trialboot.core.boot_set import BootSet
+from trialboot.core.loaders.grub_lexer import as_script
+from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.host.door import Host
 from trialboot.host.files import make_folder, remove_durably, remove_if_empty, write_durably
 from trialboot.loaders.boot_files import BOOT_SETS
-from trialboot.loaders.raising import known
+from trialboot.loaders.errors import known
 
 KNOWN_GOOD_FILE: Final = f"{BOOT_SETS}/known-good.sh"
 _FOR_HOOK: Final = (

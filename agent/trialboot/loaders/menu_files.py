@@ -9,11 +9,11 @@ from dataclasses import replace
 from itertools import chain
 from typing import Final
 
-from trialboot.core.doctor.examined import Instead
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
+from trialboot.core.loaders.boot_path import Instead
 from trialboot.core.loaders.grub import Script, names_boot_entries, parse_menu, sourced_files
-from trialboot.core.loaders.grubblock import SECOND_BLOCK
+from trialboot.core.loaders.grub_environment import SECOND_BLOCK
 from trialboot.core.loaders.menu import (
     GRUB,
     GRUB2,
@@ -23,9 +23,10 @@ from trialboot.core.loaders.menu import (
     MenuEntry,
     next_entry,
 )
-from trialboot.core.loaders.savedentry import ONCE
+from trialboot.core.loaders.saved_entry import ONCE
 from trialboot.host.door import Host
 from trialboot.host.mounts import Mount
+from trialboot.loaders.actual_menu import OtherMenu, OwnMenu, lead_back, read_other_menu
 from trialboot.loaders.board_menus import is_without_grub, read_board_menu
 from trialboot.loaders.boot_files import (
     BOOT_SETS,
@@ -40,11 +41,10 @@ from trialboot.loaders.boot_files import (
     read_environment,
     read_text,
 )
+from trialboot.loaders.errors import answering, known
 from trialboot.loaders.found_disks import without_other_disks
-from trialboot.loaders.menu_instead import OtherMenu, OwnMenu, lead_back, read_other_menu
 from trialboot.loaders.one_shots.carriers import read_once
 from trialboot.loaders.one_shots.second_block import with_second_block
-from trialboot.loaders.raising import answering, known
 from trialboot.loaders.systemd_boot_files import (
     ESP_OR_BOOT,
     SETTINGS,

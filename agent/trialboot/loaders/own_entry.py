@@ -12,8 +12,8 @@ from functools import partial
 from typing import Final, NamedTuple
 
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.grubwords import as_command_line, commands_of
-from trialboot.core.loaders.keptboot import KeptBoot
+from trialboot.core.loaders.grub_lexer import as_command_line, commands_of
+from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import (
     FIRMWARE_WORD,
     GRUB,
@@ -23,7 +23,7 @@ from trialboot.core.loaders.menu import (
     Menu,
     MenuEntry,
 )
-from trialboot.core.loaders.ownentry import other_arguments, other_commands, other_lines
+from trialboot.core.loaders.own_entry import other_arguments, other_commands, other_lines
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.loaders.boot_files import ENTRIES, GRUB_CFG

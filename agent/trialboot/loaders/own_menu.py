@@ -12,13 +12,13 @@ are recorded: the next boot must not lose them just because the host was armed.
 import hashlib
 from typing import Final
 
-from trialboot.core.bootset import BootSet, Fingerprint
-from trialboot.core.commandline import lost_words, plain_command_line
+from trialboot.core.boot_set import BootSet, Fingerprint
+from trialboot.core.command_line import lost_words, plain_command_line
 from trialboot.core.loaders.menu import MenuEntry
 from trialboot.host.door import Host
 from trialboot.host.files import remove_draft, remove_durably, write_durably
 from trialboot.loaders.boot_files import BOOT_SETS, GRUB_CFG
-from trialboot.loaders.raising import naming
+from trialboot.loaders.errors import naming
 
 COPY: Final = f"{GRUB_CFG}.before-trialboot"
 _GENERATED_HASH: Final = f"{BOOT_SETS}/own-menu.sha256"

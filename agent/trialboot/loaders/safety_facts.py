@@ -4,11 +4,11 @@ import math
 import re
 from typing import Final
 
-from trialboot.core.doctor.safety import SafetyFacts
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import Menu, MenuEntry, wanted_entry
-from trialboot.core.trial.drillboot import Reset
+from trialboot.core.safety import SafetyFacts
+from trialboot.core.trial.drill_boot import Reset
 from trialboot.host.door import Host
 from trialboot.host.mounts import mount_of, remote_part
 from trialboot.loaders.menu_files import main_initrd

@@ -11,13 +11,13 @@ from dataclasses import replace
 from pathlib import Path
 from typing import ClassVar, Final
 
-from trialboot.core.commandline import is_fips
+from trialboot.core.command_line import is_fips
 from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.bls import is_bad
-from trialboot.core.loaders.keptboot import KeptBoot
+from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import KNOWN_GOOD, SYSTEMD_BOOT, Menu, MenuEntry
-from trialboot.core.loaders.systemdboot import (
+from trialboot.core.loaders.systemd_boot import (
     ENTRY_DEFAULT,
     ENTRY_ONE_SHOT,
     OURS,
@@ -25,7 +25,7 @@ from trialboot.core.loaders.systemdboot import (
     known_good_file,
     pattern_of,
 )
-from trialboot.host.efivariables import VARIABLES
+from trialboot.host.efi_variables import VARIABLES
 from trialboot.host.files import make_folder, remove_durably, remove_if_empty, write_durably
 from trialboot.host.mounts import mount_of, mounts_of
 from trialboot.loaders.after_failure import against_fallback
@@ -36,6 +36,7 @@ from trialboot.loaders.entries import (
     listed_known_good,
     replaced_file,
 )
+from trialboot.loaders.errors import known, naming
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.known_good_file import remove_file, write_for_hook
 from trialboot.loaders.menu_files import boot_sets
@@ -45,7 +46,6 @@ from trialboot.loaders.one_shots.efi_variable import (
     set_once,
     set_variable,
 )
-from trialboot.loaders.raising import known, naming
 from trialboot.loaders.systemd_boot_files import (
     BEFORE_FILE,
     boot_partition,

@@ -8,7 +8,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.formats.pe import HEAD
 from trialboot.core.loaders.bls import FILE_LIMIT
 from trialboot.core.loaders.menu import SYSTEMD_BOOT, Menu
-from trialboot.core.loaders.systemdboot import (
+from trialboot.core.loaders.systemd_boot import (
     ENTRY_PREFERRED,
     LOADER_VENDOR,
     NOTHING_BEFORE,
@@ -34,9 +34,9 @@ from trialboot.core.loaders.uki import (
     parse_image,
     parse_sections,
 )
-from trialboot.host import efivariables
+from trialboot.host import efi_variables
 from trialboot.host.door import Host
-from trialboot.host.efivariables import VARIABLES
+from trialboot.host.efi_variables import VARIABLES
 from trialboot.host.mounts import udev_words
 from trialboot.loaders.boot_files import (
     BLOCK_LIMIT,
@@ -51,7 +51,7 @@ from trialboot.loaders.boot_files import (
     read_entry_files,
     read_text,
 )
-from trialboot.loaders.raising import answering, known
+from trialboot.loaders.errors import answering, known
 
 BEFORE_FILE: Final = "systemd-boot-before.json"
 """In the folder of the kept boot sets: what systemd-boot's variables held before ours."""
@@ -122,7 +122,7 @@ def read_loader_features(host: Host) -> int | Unknown:
 def has_secure_boot(host: Host) -> bool:
     """Return whether the firmware verifies what it starts; True if that cannot be read."""
     try:
-        return efivariables.read(host, "SecureBoot") not in {None, b"\0"}
+        return efi_variables.read(host, "SecureBoot") not in {None, b"\0"}
     except OSError:
         return True
 

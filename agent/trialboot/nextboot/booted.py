@@ -9,11 +9,11 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.config import Mode, read_mode
-from trialboot.core.bootset import Fingerprint
-from trialboot.core.commandline import plain_command_line, without_word, word_of
+from trialboot.core.boot_set import Fingerprint
+from trialboot.core.command_line import plain_command_line, without_word, word_of
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.loaders.bootedentry import entry_of, is_own_start
+from trialboot.core.loaders.booted_entry import entry_of, is_own_start
 from trialboot.core.loaders.menu import (
     BOOT_WORD,
     KEXEC_WORD,
@@ -28,13 +28,13 @@ from trialboot.core.trial.values import Trial
 from trialboot.core.words import Phase
 from trialboot.loaders import menu_files as bootmenu
 from trialboot.loaders.one_shots.kexec import Kexec
-from trialboot.nextboot.bootmarks import read_foretold
+from trialboot.nextboot.boot_marks import read_foretold
 from trialboot.nextboot.detail import NextBootContext, module_files, read_detail, read_kept
 from trialboot.nextboot.snapshot import known, try_read
-from trialboot.nextboot.wayback import lost_partition
+from trialboot.nextboot.way_back import lost_partition
 from trialboot.readers.kernel import parse_build
 from trialboot.writers import store
-from trialboot.writers.vault import bootsets
+from trialboot.writers.vault import boot_sets
 
 _PATHS: Final = (f"{store.STATE}/ran.json", f"{store.RUN}/ran.json")
 """Where the result is stored. The second copy survives a purge and reinstallation within one boot;
@@ -106,7 +106,7 @@ def _find_booted_set(context: NextBootContext, trial: Trial) -> BootedSet:
     selected = context.menu.booted if isinstance(context.menu, Menu) else ""
     if isinstance(fingerprint, Unknown) or is_own_start(line, selected) is False:
         return _find_by_entry(context, line, trial)
-    kept = known(bootsets.load(context.host, Fingerprint(fingerprint)))
+    kept = known(boot_sets.load(context.host, Fingerprint(fingerprint)))
     detail, runs = known(read_kept(context, kept)), context.kernel
     if kept.release != runs.release:
         raise HostError(f"{runs.release} runs with the command line of the kept {kept.release}")

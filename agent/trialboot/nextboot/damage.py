@@ -3,10 +3,10 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
-from trialboot.core.bootset import BootSet
+from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import VaultError
 from trialboot.core.facts import Unknown
-from trialboot.core.filetree import tree_identity
+from trialboot.core.file_tree import tree_identity
 from trialboot.core.loaders.menu import KNOWN_GOOD, SYSTEMD_BOOT, Menu, against_default
 from trialboot.core.nextboot.snapshot import BootDetail
 from trialboot.core.trial.events import BootPartitionFull
@@ -16,16 +16,16 @@ from trialboot.host.hashes import cached_sha256, is_module, read_tree
 from trialboot.loaders import own_entry
 from trialboot.nextboot.detail import NextBootContext, read_kept
 from trialboot.nextboot.snapshot import known, try_read
-from trialboot.nextboot.wayback import lost_partition
+from trialboot.nextboot.way_back import lost_partition
 from trialboot.writers.vault import (
     fips,
     layout,
-    linkedmodules,
-    moduletrees,
-    ownfiles,
+    linked_modules,
+    module_trees,
+    own_files,
     parts,
     room,
-    secondinitrd,
+    second_initrd,
 )
 
 
@@ -104,12 +104,12 @@ def _initrd_damage(context: NextBootContext, good: BootSet) -> Iterator[str]:
     Those that dracut would overwrite are repaired before it runs. The one that the kernel may not
     find is the second initrd, which mounts the kept firmware and modules.
     """
-    shared = try_read(lambda: ownfiles.shared_initrds(context.host, good.fingerprint))
+    shared = try_read(lambda: own_files.shared_initrds(context.host, good.fingerprint))
     for path in () if isinstance(shared, Unknown) else shared:
         yield f"the kept {path.name} is hard-linked to a file that dracut overwrites"
     # GRUB pads each initrd.
     if isinstance(context.menu, Menu) and context.menu.loader == SYSTEMD_BOOT:
-        misplaced = try_read(lambda: secondinitrd.is_misplaced(context.host, good.fingerprint))
+        misplaced = try_read(lambda: second_initrd.is_misplaced(context.host, good.fingerprint))
         yield f"the kernel does not find the kept {parts.SECOND}" if misplaced is True else ""
 
 
@@ -139,9 +139,9 @@ def _modules_damage(context: NextBootContext, good: BootSet) -> Iterator[str]:
     if not isinstance(kept, Unknown):  # an old version kept it without modules
         names = tuple(name for name, _ in kept.files)
         modules = replace(kept, files=tuple(file for file in kept.files if is_module(file[0])))
-        yield linkedmodules.damage_of(context.host, good, modules)
+        yield linked_modules.damage_of(context.host, good, modules)
     try:
-        lost = moduletrees.missing_modules(context.host, good, names)
+        lost = module_trees.missing_modules(context.host, good, names)
     except VaultError as error:
         yield str(error)
     else:

@@ -3,11 +3,11 @@
 from collections.abc import Iterable
 from dataclasses import field, replace
 
-from trialboot.core.bootset import BootSet, initrd_identity
-from trialboot.core.commandline import plain_command_line
+from trialboot.core.boot_set import BootSet, initrd_identity
+from trialboot.core.command_line import plain_command_line
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.filetree import Tree, tree_identity
+from trialboot.core.file_tree import Tree, tree_identity
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import Menu, MenuEntry
 from trialboot.core.nextboot.facts import ModuleTree
@@ -15,11 +15,11 @@ from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
 from trialboot.host.bind_mounts import MODULES
 from trialboot.host.door import Host
 from trialboot.host.hashes import MODULE_ENDINGS, Cache, Links, cached_sha256, read_tree
-from trialboot.host.modulelinks import with_linked
+from trialboot.host.module_links import with_linked
 from trialboot.loaders import menu_files as bootmenu
 from trialboot.nextboot.snapshot import known, read_firmware, try_read
-from trialboot.readers import initrd, kernel, kernelfiles, modules
-from trialboot.writers.vault import bootsets, layout, linkedmodules, parts
+from trialboot.readers import initrd, kernel, kernel_files, modules
+from trialboot.writers.vault import boot_sets, layout, linked_modules, parts
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -69,7 +69,7 @@ def _read_detail(context: NextBootContext, entry: MenuEntry) -> BootDetail:
         boot_set=loaded.boot_set,
         firmware=_as_asked_for(context, firmware),
         modules=_module_tree(context, release, f"{MODULES}/{release}"),
-        options=kernelfiles.read_options(context.host, release),
+        options=kernel_files.read_options(context.host, release),
         microcode=Unknown("that of a unified kernel image is not read yet")
         if entry.image
         else try_read(lambda: _microcode(context, initrds)),
@@ -101,12 +101,12 @@ def _read_kept(context: NextBootContext, kept: BootSet) -> BootDetail:
         modules_kept = f"/lib/modules/{kept.release}"
     initrds = parts.initrds_of(context.host, kept)
     image = parts.boot_folder(context.host, kept.fingerprint) / layout.KERNEL
-    banner = kernelfiles.read_banner(image, 0, kept.kernel, context.cache)
+    banner = kernel_files.read_banner(image, 0, kept.kernel, context.cache)
     return BootDetail(
         boot_set=kept,
         firmware=read_tree(folder, cache=context.cache, links=context.links),
         modules=_module_tree(context, kept.release, modules_kept),
-        options=kernelfiles.read_options(context.host, kept.release),
+        options=kernel_files.read_options(context.host, kept.release),
         microcode=try_read(lambda: _microcode(context, known(initrds))),
         build="" if isinstance(banner, Unknown) else kernel.parse_build(banner),
     )
@@ -129,7 +129,7 @@ def _read_loaded(
         hashes = [hashed(file) for file in files]
     offset = entry.image.linux.offset if entry.image else 0
     banner = known(
-        kernelfiles.read_banner(source.host.path(files[0]), offset, hashes[0], source.cache)
+        kernel_files.read_banner(source.host.path(files[0]), offset, hashes[0], source.cache)
     )
     release = banner.split(" ", 1)[0]
     folder = f"{MODULES}/{release}"
@@ -186,8 +186,8 @@ def _modules_identity(source: HashedFiles, release: str, folder: str) -> str:
     whole = with_linked(source.host, folder, tree, source.cache)
     if whole is tree:
         return tree_identity(tree)
-    kept = bootsets.kept(source.host)
-    return linkedmodules.identity_of(source.host, kept, release, tree, whole)
+    kept = boot_sets.kept(source.host)
+    return linked_modules.identity_of(source.host, kept, release, tree, whole)
 
 
 def _as_asked_for(context: NextBootContext, firmware: Tree) -> Tree:
@@ -222,7 +222,7 @@ def _lacks_modules(host: Host, release: str, folder: str) -> bool:
     """Return whether a kernel was built with modules, and none of them are installed."""
     if host.exists(folder):
         return False
-    options = kernelfiles.read_options(host, release)
+    options = kernel_files.read_options(host, release)
     return not isinstance(options, Unknown) and "m" in dict(options).values()
 
 

@@ -1,13 +1,13 @@
 """Builds the outlook: what runs, what would boot next, and what that changes."""
 
 from trialboot.config import read_config
-from trialboot.core.bootset import UNREAD, BootSet
-from trialboot.core.commandline import word_of
+from trialboot.core.boot_set import UNREAD, BootSet
+from trialboot.core.command_line import word_of
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ConfigError, HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.loaders.bootedentry import is_own_start
+from trialboot.core.loaders.booted_entry import is_own_start
 from trialboot.core.loaders.menu import (
     FIRMWARE_WORD,
     KNOWN_GOOD,
@@ -18,7 +18,7 @@ from trialboot.core.loaders.menu import (
     once_of,
     wanted_entry,
 )
-from trialboot.core.nextboot.bootprograms import BootPrograms
+from trialboot.core.nextboot.boot_programs import BootPrograms
 from trialboot.core.nextboot.change import Change, shortened
 from trialboot.core.nextboot.compare import changes, objections
 from trialboot.core.nextboot.sentence import NOTHING_SEEN, sentence
@@ -31,6 +31,8 @@ from trialboot.core.nextboot.snapshot import (
 from trialboot.core.protection import Protection, against_least
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Trial
+from trialboot.features.fleet.candidate import read_candidate
+from trialboot.features.rehearsal.last_result import Rehearsed, read_rehearsed
 from trialboot.host.bind_mounts import left_uncovered, second_initrd_ran
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, Links
@@ -39,19 +41,17 @@ from trialboot.loaders import own_menu
 from trialboot.loaders.choice import is_controlled, loader_of
 from trialboot.nextboot import snapshot
 from trialboot.nextboot.booted import read_booted_set
-from trialboot.nextboot.candidate import read_candidate
 from trialboot.nextboot.contract import read_why_no_trial
 from trialboot.nextboot.damage import find_crowding, find_damage, find_lack
 from trialboot.nextboot.detail import NextBootContext, read_detail, read_kept
-from trialboot.nextboot.keptboots import read_kept_boots
-from trialboot.nextboot.laststart import read_last_start
-from trialboot.nextboot.rehearsed import Rehearsed, read_rehearsed
+from trialboot.nextboot.kept_boots import read_kept_boots
+from trialboot.nextboot.last_start import read_last_start
 from trialboot.nextboot.snapshot import known, try_read
-from trialboot.nextboot.startedprograms import read_signed_kernels, read_started_programs
-from trialboot.nextboot.usedmodules import read_used_modules
+from trialboot.nextboot.started_programs import read_signed_kernels, read_started_programs
+from trialboot.nextboot.used_modules import read_used_modules
 from trialboot.nextboot.waiting import is_waiting
 from trialboot.readers import initrd, modules
-from trialboot.writers import contentcache
+from trialboot.writers import hash_cache
 
 
 def read_outlook(
@@ -146,7 +146,7 @@ def read_outlook(
 def read_outlook_now(host: Host, trial: Trial) -> Outlook:
     """Read a snapshot and return its outlook; nothing is stored. Raises `HostError`."""
     links: Links = {}
-    cache = contentcache.load(host)
+    cache = hash_cache.load(host)
     taken = snapshot.take(host, cache, links)
     return read_outlook(host, trial, taken, cache, links, remember=False)
 

@@ -6,13 +6,13 @@ from typing import TypeVar
 
 from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import Unknown
-from trialboot.core.filetree import Tree
+from trialboot.core.file_tree import Tree
 from trialboot.core.nextboot.snapshot import Snapshot
 from trialboot.host.bind_mounts import FIRMWARE
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, Links, read_tree
 from trialboot.readers import (
-    bootprograms,
+    boot_programs,
     dkms,
     efi,
     evidence,
@@ -40,7 +40,7 @@ def take(host: Host, cache: Cache, links: Links | None = None) -> Snapshot:
         by_rpm = rpmdb.read_rpm_packages(host)
         installed = by_rpm if isinstance(by_rpm, tuple) else installed
     by_uefi = host.exists("/sys/firmware/efi")
-    read_programs = bootprograms.read_esp_programs if by_uefi else bootprograms.read_boot_sectors
+    read_programs = boot_programs.read_esp_programs if by_uefi else boot_programs.read_boot_sectors
     loaded = (
         running
         if isinstance(running, Unknown)

@@ -2,8 +2,8 @@
 
 from trialboot.config import read_config
 from trialboot.core.errors import ConfigError
-from trialboot.core.fleet.armed import still_waits
-from trialboot.core.fleet.board import Waiting
+from trialboot.core.gate.armed import still_waits
+from trialboot.core.gate.board import Waiting
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Phase
 from trialboot.host.door import Host

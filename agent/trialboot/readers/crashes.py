@@ -6,9 +6,9 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.facts import Keepers
-from trialboot.core.formats.paniclog import PANIC, panic_lines, release_of
+from trialboot.core.formats.panic_log import PANIC, panic_lines, release_of
 from trialboot.core.sha256 import sha256
-from trialboot.core.trial.bootend import Dump
+from trialboot.core.trial.boot_end import Dump
 from trialboot.host.door import Host
 from trialboot.host.reading import read_attribute, read_tail
 

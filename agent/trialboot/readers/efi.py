@@ -2,7 +2,7 @@
 
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.efi import is_ours, parse_description, parse_number, parse_option
-from trialboot.host import efivariables
+from trialboot.host import efi_variables
 from trialboot.host.door import Host
 
 
@@ -13,8 +13,8 @@ def read_boot_next(host: Host) -> str | Unknown:
     or our own entry, which is the loader's one-shot.
     """
     try:
-        wanted = efivariables.read(host, "BootNext")
-        current = efivariables.read(host, "BootCurrent")
+        wanted = efi_variables.read(host, "BootNext")
+        current = efi_variables.read(host, "BootCurrent")
         if wanted is None:
             return ""
         number = parse_number(wanted)
@@ -23,7 +23,7 @@ def read_boot_next(host: Host) -> str | Unknown:
         if current is not None and parse_number(current) == number:
             return ""
         name = f"Boot{number:04X}"
-        option = efivariables.read(host, name)
+        option = efi_variables.read(host, name)
     except OSError as error:
         return Unknown(f"EFI variables: {error.strerror}")
     return "" if option is not None and is_ours(parse_option(option)) else _describe(name, option)

@@ -20,7 +20,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.formats import elf
 from trialboot.core.nextboot.facts import Driver, Module, ModuleFile, ModuleTree
-from trialboot.core.nextboot.usedmodules import IN_TREE
+from trialboot.core.nextboot.used_modules import IN_TREE
 from trialboot.core.record import parse
 from trialboot.core.regex import regex
 from trialboot.host import kmod

@@ -8,7 +8,7 @@ from datetime import datetime, timezone
 from typing import Any, Final
 
 from trialboot.core.facts import Package, Unknown
-from trialboot.core.formats.rpmheader import parse_header
+from trialboot.core.formats.rpm_header import parse_header
 from trialboot.host.door import Host
 from trialboot.host.sqlite import read_rows
 

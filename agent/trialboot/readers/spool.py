@@ -18,7 +18,7 @@ from trialboot.core.packages.note import Leader, Note
 from trialboot.core.regex import regex
 from trialboot.core.timestamp import NEVER, Timestamp, timestamp_of
 from trialboot.host.door import Host
-from trialboot.host.filelocks import is_file_locked
+from trialboot.host.file_locks import is_file_locked
 
 FOLDER: Final = "/var/lib/trialboot/spool"
 _MAX_NOTE_BYTES: Final = 65536

@@ -4,7 +4,7 @@ from datetime import datetime, timedelta
 from typing import Any
 
 from trialboot.core.timestamp import NEVER, Timestamp, timestamp_of
-from trialboot.core.trial.bootend import BootEnd, Ends
+from trialboot.core.trial.boot_end import BootEnd, Ends
 from trialboot.core.trial.probation import why_crashed
 from trialboot.core.trial.values import Trial, guard_of
 

@@ -12,7 +12,7 @@ A screen is a list of blocks, and `render` turns it into lines:
 Color only repeats what a word says. All text is sanitized here, so callers pass it as it is.
 Text in «these quotes» is never broken, and is printed in plain quotes.
 
-The kubectl plugin contains this module, so it imports only the standard library, `core.plaintext`
+The kubectl plugin contains this module, so it imports only the standard library, `core.plain_text`
 and `wrapping`. The library rich would do the same, but importing its console and table takes
 46 ms (rich 15.0), and `trialboot status` takes 65 ms in all.
 """
@@ -23,7 +23,7 @@ from collections.abc import Callable, Iterable, Sequence
 from enum import Enum
 from typing import Final, NamedTuple, TextIO, TypeAlias
 
-from trialboot.core.plaintext import one_line, with_plain_quotes
+from trialboot.core.plain_text import one_line, with_plain_quotes
 from trialboot.report.wrapping import WIDTH, fill
 
 _GAP: Final = "  "

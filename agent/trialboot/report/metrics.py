@@ -15,9 +15,9 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 from trialboot.core import words
 from trialboot.core.language import Word
 from trialboot.core.packages.transaction import State
-from trialboot.core.plaintext import one_line
+from trialboot.core.plain_text import one_line
 from trialboot.core.timestamp import seconds_since
-from trialboot.core.verify.checkname import CheckName
+from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.core.words import Level, Outcome, Phase, Risk
 from trialboot.report.blame import is_blamed

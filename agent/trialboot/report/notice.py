@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from trialboot.core.words import Phase, read_as
 from trialboot.report.blame import is_blamed
-from trialboot.report.following import (
+from trialboot.report.next_boot import (
     named,
     next_boot,
     waits_for_contract,

@@ -6,7 +6,7 @@ from typing import Any, Final, NamedTuple
 
 from trialboot.core.errors import HostError
 from trialboot.core.places import RUN
-from trialboot.core.plaintext import as_json
+from trialboot.core.plain_text import as_json
 from trialboot.core.timestamp import seconds_since
 from trialboot.host.door import Host
 from trialboot.host.files import write_durably

@@ -5,8 +5,8 @@ from typing import Any, Final, TypeAlias
 
 from trialboot.core.regex import regex
 from trialboot.core.words import Outcome, Phase
-from trialboot.report.following import is_same, waits_for_contract, waits_for_one_shot
 from trialboot.report.layout import Cell, Toned, bad, brief, faint, good, warning
+from trialboot.report.next_boot import is_same, waits_for_contract, waits_for_one_shot
 
 Row: TypeAlias = tuple[Cell, ...]
 ANSWERS: Final[Mapping[str, Toned]] = {

@@ -4,8 +4,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 from trialboot.core.words import Phase
-from trialboot.report.following import next_boot, only_tries_nothing
 from trialboot.report.layout import Block, Headline
+from trialboot.report.next_boot import next_boot, only_tries_nothing
 from trialboot.report.notice import unprotected_lines
 from trialboot.report.situation import NOTHING, Situation, situation_of
 

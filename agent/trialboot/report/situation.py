@@ -6,18 +6,18 @@ Both come from one `Situation`, so that the state word and the advice cannot dis
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
-from trialboot.core.fleet.reservation import IN_VAIN
+from trialboot.core.gate.armed import IN_VAIN
 from trialboot.core.protection import FIRST_REBOOT
 from trialboot.core.words import Answer, Control, Outcome, Phase, Said
 from trialboot.report.blame import last_control
-from trialboot.report.following import (
+from trialboot.report.layout import Block, Command, Headline, Tone, Toned, good
+from trialboot.report.next_boot import (
     is_same,
     tells_after_reboot,
     waits_for_contract,
     waits_for_fleet,
     waits_for_one_shot,
 )
-from trialboot.report.layout import Block, Command, Headline, Tone, Toned, good
 from trialboot.report.progress import VerifyProgress
 from trialboot.report.rows import AT_REST, minutes, name_of
 from trialboot.report.summary import has_crashed, is_worse

@@ -8,16 +8,16 @@ from dataclasses import field, replace
 from typing import Any, Final
 
 from trialboot import __version__
-from trialboot.core.bootset import BootSet
+from trialboot.core.boot_set import BootSet
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.fleet.board import Asked
+from trialboot.core.gate.board import Asked
 from trialboot.core.nextboot.change import Change
-from trialboot.core.packages.brought import brought_by, others_changed
+from trialboot.core.packages.origin import brought_by, others_changed
 from trialboot.core.packages.transaction import Transaction, changed_count, describe
 from trialboot.core.protection import Protection
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.trial.bootend import Ends
+from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.drill import CUT_OFF
 from trialboot.core.trial.may_reboot import known_half_installed
 from trialboot.core.trial.outlook import Outlook
@@ -33,8 +33,8 @@ from trialboot.core.trial.values import (
 from trialboot.core.verify.verdict import CheckAnswer, Verdict, is_idle
 from trialboot.core.words import Control, Outcome, Phase
 from trialboot.report.crashes import crashes_of, probation_of
-from trialboot.report.fleetstate import fleet_of
-from trialboot.report.statefile import FORMAT, without_names
+from trialboot.report.fleet_state import fleet_of
+from trialboot.report.state_file import FORMAT, without_names
 from trialboot.writers.store import Delivered
 
 MAX_TRANSACTIONS: Final = 10

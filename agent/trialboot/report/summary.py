@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from trialboot.core.words import Outcome, Phase, read_as
 from trialboot.report.blame import is_blamed
-from trialboot.report.following import waits_for_fleet
+from trialboot.report.next_boot import waits_for_fleet
 
 FINE, LOOK, BAD, NOT_KNOWN = range(4)
 """Exit codes of `status --exit-code`, as used by monitoring plugins."""

@@ -6,8 +6,8 @@ They are not in the configuration file, because the daemon reads that file and d
 from typing import Final
 
 from trialboot.core.errors import ConfigError
-from trialboot.core.formats.handwritten import Document, Mistake, parse_document, refuse
 from trialboot.core.formats.settings import read_settings
+from trialboot.core.formats.toml_file import Document, Mistake, parse_document, refuse
 from trialboot.core.regex import regex
 from trialboot.core.verify.contract import Amendments, parse_line
 from trialboot.host.door import Host

@@ -12,7 +12,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.verify.proof import Way
 from trialboot.host.door import Host
 from trialboot.host.netns import Namespace, inside, own_inode
-from trialboot.readers.podnetworks import parse_service
+from trialboot.readers.pod_networks import parse_service
 from trialboot.readers.reachability import SILENCE, Door, reach
 from trialboot.verify.sub_workers import run_sub_worker
 from trialboot.writers import store

@@ -10,7 +10,7 @@ from trialboot.core.errors import HostError, StoreError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.cni import NODE_DEVICES
 from trialboot.core.verify.facts import or_empty
-from trialboot.core.verify.pingplan import (
+from trialboot.core.verify.ping_plan import (
     MAX_MEMBERS,
     LocalPod,
     PingOrder,
@@ -34,9 +34,9 @@ from trialboot.host import systemd
 from trialboot.host.door import Host
 from trialboot.host.netns import namespace_of
 from trialboot.host.output import say
-from trialboot.readers.ciliumnodes import read_cilium_nodes
+from trialboot.readers.cilium_nodes import read_cilium_nodes
 from trialboot.readers.network import read_network
-from trialboot.readers.podnetworks import Pod, read_pods
+from trialboot.readers.pod_networks import Pod, read_pods
 from trialboot.readers.reachability import SILENCE, Door
 from trialboot.verify.packets import Answered, reach_from
 from trialboot.verify.sub_workers import run_sub_worker

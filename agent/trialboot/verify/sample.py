@@ -5,9 +5,9 @@ from dataclasses import replace
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.facts import Network, Observation
 from trialboot.host.door import Host
-from trialboot.readers import ebpf, network, networksupport
+from trialboot.readers import ebpf, network, network_sysctls_and_modules
 from trialboot.readers.cni.inventory import read_cni
-from trialboot.readers.hoststate import read_host_state
+from trialboot.readers.host_state import read_host_state
 
 
 def observe(host: Host) -> Observation:
@@ -15,7 +15,7 @@ def observe(host: Host) -> Observation:
     return Observation(
         network=take_network(host),
         cni=read_cni(host),
-        modules=networksupport.read_network_modules(host),
+        modules=network_sysctls_and_modules.read_network_modules(host),
         host=read_host_state(host),
     )
 
@@ -26,4 +26,4 @@ def take_network(host: Host) -> Network:
     if isinstance(seen.links, Unknown):
         return replace(seen, sysctls=seen.links)
     names = tuple(link.name for link in seen.links)
-    return replace(seen, sysctls=networksupport.read_sysctls(host, names))
+    return replace(seen, sysctls=network_sysctls_and_modules.read_sysctls(host, names))

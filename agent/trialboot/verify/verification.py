@@ -7,18 +7,18 @@ from typing import Final, NamedTuple
 from trialboot.config import Config, Verify
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import ApiServer, Unknown
-from trialboot.core.trial.aroundreboot import AHEAD
 from trialboot.core.trial.control import awaited_faults
 from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.reboot_cordon import AHEAD
 from trialboot.core.trial.values import Decision, Trial, is_cut_off
-from trialboot.core.verify.checkname import CheckName
+from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.checks import compare, healthy_check, missing_modules
-from trialboot.core.verify.clusterchecks import as_waiting
-from trialboot.core.verify.clusterview import ClusterView
+from trialboot.core.verify.cluster_checks import as_waiting
+from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.cni import REFUSAL
 from trialboot.core.verify.comparison import is_changed
 from trialboot.core.verify.contract import Amendments, Contract, cni_seen
-from trialboot.core.verify.earlier import BrokenPromise, failures_of
+from trialboot.core.verify.earlier_failures import BrokenPromise, failures_of
 from trialboot.core.verify.facts import BpfObjects, Observation, or_empty
 from trialboot.core.verify.judging import (
     STANDING,
@@ -28,7 +28,6 @@ from trialboot.core.verify.judging import (
     with_true_answers,
 )
 from trialboot.core.verify.learning import has_pod_network
-from trialboot.core.verify.loadtest import Manifest, excuse_refusal, headroom_note
 from trialboot.core.verify.reach import (
     cluster_check,
     excuse_waiting,
@@ -46,17 +45,18 @@ from trialboot.core.verify.running import (
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, check_of, is_idle
 from trialboot.core.words import Outcome, Phase
+from trialboot.features.load_test import load_test
+from trialboot.features.load_test.rules.result import Manifest, excuse_refusal, headroom_note
 from trialboot.host.door import Host
 from trialboot.readers import units
 from trialboot.readers.cni.inventory import read_cni
 from trialboot.readers.cni.logs import read_splats
 from trialboot.readers.network import ask_gateways
-from trialboot.verify import loadtest
 from trialboot.verify.amendments import read_amendments
-from trialboot.verify.clusterpoll import ClusterPoller
-from trialboot.verify.learned import is_of_another_cni, newest_contract
+from trialboot.verify.cluster_poll import ClusterPoller
+from trialboot.verify.contract_store import is_of_another_cni, newest_contract
 from trialboot.verify.sample import observe
-from trialboot.verify.slowchecks import SlowChecks
+from trialboot.verify.slow_checks import SlowChecks
 from trialboot.writers import store
 
 MAX_HEADROOM: Final = 3
@@ -169,7 +169,7 @@ def _refused_programs(host: Host, verdict: Verdict) -> str:
         check.name == CheckName.LOAD and check.answer is CheckAnswer.FAIL and check.conclusive
         for check in verdict.checks
     )
-    manifest = store.load(host, loadtest.MANIFEST, Manifest)
+    manifest = store.load(host, load_test.MANIFEST, Manifest)
     return manifest.seen if is_conclusive and isinstance(manifest, Manifest) else ""
 
 
@@ -246,7 +246,7 @@ def checks_of(
 
     `failures` is that result for the previous sample.
     """
-    contract, load = baseline.contract, loadtest.judge(host)
+    contract, load = baseline.contract, load_test.judge(host)
     running = _running_checks(host, config)
     if baseline.asks_cluster:
         server = _api_server(host, baseline, seen)

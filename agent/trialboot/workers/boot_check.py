@@ -10,7 +10,7 @@ from trialboot.core.errors import HostError
 from trialboot.core.trial.events import Judgement
 from trialboot.core.words import Outcome
 from trialboot.host.door import Host
-from trialboot.readers.bootcounting import is_boot_counted, recordfail_needs_target
+from trialboot.readers.boot_counting import is_boot_counted, recordfail_needs_target
 from trialboot.workers import service
 from trialboot.writers import store
 

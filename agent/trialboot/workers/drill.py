@@ -11,12 +11,12 @@ from typing import Final
 from trialboot.config import is_armed
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.drill import Order
-from trialboot.core.trial.drillboot import DrillBoot, why_not_fail
+from trialboot.core.trial.drill_boot import DrillBoot, why_not_fail
 from trialboot.core.trial.values import Decision, Failure, Trial
 from trialboot.host.door import Host
 from trialboot.loaders import safety_facts
 from trialboot.nextboot.drill import ORDER
-from trialboot.nextboot.wayback import read_loader_menu, why_not_whole
+from trialboot.nextboot.way_back import read_loader_menu, why_not_whole
 from trialboot.readers import efi, kernel
 from trialboot.workers import service
 from trialboot.writers import failing, store

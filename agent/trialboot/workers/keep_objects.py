@@ -4,9 +4,9 @@ import sys
 
 from trialboot.core.trial.events import Judgement
 from trialboot.core.words import Outcome
+from trialboot.features.load_test.keep_objects import keep
 from trialboot.host.door import Host
 from trialboot.host.output import say
-from trialboot.verify.keeping import keep
 from trialboot.workers import service
 from trialboot.writers import store
 

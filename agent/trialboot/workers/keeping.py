@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from typing import Final
 
-from trialboot.core.bootset import BootSet
+from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import VaultError, VaultRoomError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import MenuEntry
@@ -21,8 +21,8 @@ from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import host_path
 from trialboot.loaders.systemd_boot_files import has_secure_boot
 from trialboot.writers import store
-from trialboot.writers.vault import bootsets, remains
-from trialboot.writers.vault.bootsets import Sources
+from trialboot.writers.vault import boot_sets, remains
+from trialboot.writers.vault.boot_sets import Sources
 
 _UNPACKED: Final = f"{store.STATE}/unpacked"
 
@@ -30,9 +30,9 @@ _UNPACKED: Final = f"{store.STATE}/unpacked"
 def keep(host: Host, loader: Loader, choice: Choice, cache: Cache) -> None:
     """Keep what a menu entry boots. Raises `VaultError`."""
     boot_set = choice.boot_set
-    if boot_set.fingerprint in bootsets.kept(host):
+    if boot_set.fingerprint in boot_sets.kept(host):
         with suppress(VaultError):  # a damaged one is kept again, from the entry's files
-            bootsets.verify(host, boot_set.fingerprint)
+            boot_sets.verify(host, boot_set.fingerprint)
             return
     entry = next((each for each in loader.state().entries if each.id == choice.entry), None)
     if entry is None:
@@ -47,14 +47,14 @@ def _keep_with_room(
 ) -> None:
     """Keep a boot set. If space runs out, delete others, but never the one the menu boots."""
     try:
-        bootsets.keep(host, boot_set, sources, cache)
+        boot_sets.keep(host, boot_set, sources, cache)
     except VaultRoomError as error:
         needed = (boot_set.fingerprint, loader.state().known_good)
-        others = [each for each in bootsets.kept(host) if each not in needed]
+        others = [each for each in boot_sets.kept(host) if each not in needed]
         if not others:
             raise
         complain(f"{error}; deleting the boot set {shown(others[0])}")
-        bootsets.drop(host, others[0], cache)
+        boot_sets.drop(host, others[0], cache)
         _keep_with_room(host, loader, boot_set, sources, cache)
 
 

@@ -2,8 +2,8 @@
 
 import sys
 
+from trialboot.features.load_test import load_test
 from trialboot.host.door import Host
-from trialboot.verify import loadtest
 from trialboot.workers import service
 from trialboot.writers import store
 
@@ -13,7 +13,7 @@ _SECONDS = 40.0
 
 def work(host: Host) -> None:
     """Store the result for the verdict. The boot continues even if there is no result."""
-    store.save(host, loadtest.RESULT, loadtest.run(host, seconds=_SECONDS), mode=0o644)
+    store.save(host, load_test.RESULT, load_test.run(host, seconds=_SECONDS), mode=0o644)
 
 
 if __name__ == "__main__":

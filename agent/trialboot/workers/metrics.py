@@ -6,7 +6,7 @@ descriptor 3 (sd_listen_fds(3)).
 
 import socket
 
-from trialboot.report.responder import serve
+from trialboot.report.metrics_server import serve
 
 PAGE = "/run/trialboot/metrics.prom"
 FIRST_SOCKET = 3

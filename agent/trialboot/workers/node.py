@@ -25,19 +25,20 @@ from trialboot.core.errors import (
     TrialbootError,
 )
 from trialboot.core.facts import ApiServer, Unknown
-from trialboot.core.fleet.reservation import why_in_vain
-from trialboot.core.fleet.summary import NodeSummary, summary_of
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.absence import Absence, follow
-from trialboot.core.trial.aroundreboot import AFTER_BOOT, AHEAD, OBSERVING
+from trialboot.core.trial.downtime import Absence, follow
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.reboot_cordon import AFTER_BOOT, AHEAD, OBSERVING
+from trialboot.features.fleet.rules.reservation import why_in_vain
+from trialboot.features.fleet.rules.summary import NodeSummary, summary_of
+from trialboot.features.fleet.stored_state import read_reservation
 from trialboot.host.door import Host
 from trialboot.host.output import complain
 from trialboot.host.record_repair import repair
-from trialboot.nextboot.fleetmemory import RETRY_REQUEST, read_reservation
 from trialboot.workers import service
 from trialboot.writers import store
+from trialboot.writers.store import RETRY_REQUEST
 
 _OVERRULED: Final = (
     "the cordon was taken off again and again: it stays off until this node has proven itself or "

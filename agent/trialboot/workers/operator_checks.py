@@ -2,8 +2,8 @@
 
 import sys
 
-from trialboot.verify import operatorchecks
+from trialboot.verify import operator_checks
 from trialboot.workers import service
 
 if __name__ == "__main__":
-    sys.exit(service.run("operator-checks", operatorchecks.work))
+    sys.exit(service.run("operator-checks", operator_checks.work))

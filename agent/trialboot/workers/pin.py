@@ -10,7 +10,7 @@ from contextlib import ExitStack, suppress
 from functools import partial
 from itertools import takewhile
 
-from trialboot.core.bootset import BootSet
+from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import (
     HostError,
     LoaderError,
@@ -20,7 +20,7 @@ from trialboot.core.errors import (
     VaultError,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.fleet.board import Waiting
+from trialboot.core.gate.board import Waiting
 from trialboot.core.loaders.menu import (
     KNOWN_GOOD,
     Menu,
@@ -53,20 +53,20 @@ from trialboot.loaders.choice import NO_ENTRY, loader_of, loader_to_give_back
 from trialboot.loaders.entries import check_bootable
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.menu_files import read_menu
-from trialboot.nextboot import wayback
-from trialboot.nextboot.bootmarks import end_marks, renew_marks
+from trialboot.nextboot import way_back
+from trialboot.nextboot.boot_marks import end_marks, renew_marks
 from trialboot.nextboot.waiting import asks_others
-from trialboot.readers.atwork import read_work
+from trialboot.readers.critical_work import read_work
 from trialboot.workers import service
 from trialboot.workers.keeping import keep, keep_again, missing_file
-from trialboot.writers import aptprotection, contentcache, store
+from trialboot.writers import apt_protection, hash_cache, store
 from trialboot.writers.vault import (
-    bootsets,
-    linkedmodules,
-    moduletrees,
-    ownfiles,
+    boot_sets,
+    linked_modules,
+    module_trees,
+    own_files,
     parts,
-    secondinitrd,
+    second_initrd,
 )
 
 
@@ -77,7 +77,7 @@ def work(host: Host) -> None:
         # Without it no boot set would count as needed, and all would be deleted.
         raise StoreError(decision.why if decision else "there is no record of what to do")
     actions = tuple(takewhile(lambda action: isinstance(action, PIN_ACTIONS), decision.todo))
-    if partition := wayback.lost_partition(host):
+    if partition := way_back.lost_partition(host):
         _perform_without(host, partition, decision.trial, actions)
         return
     gives_back = any(isinstance(action, Unpin) for action in actions)
@@ -85,7 +85,7 @@ def work(host: Host) -> None:
     loader = find(host, read_menu(host))
     if isinstance(loader, Unknown):
         raise (NotGivenBackError if gives_back else LoaderError)(loader.why)
-    cache = contentcache.load(host)
+    cache = hash_cache.load(host)
     loaded = dict(cache)
     _clean_entries(host)
     with suppress(OSError):  # a vault that cannot be read is reported when it is needed
@@ -98,7 +98,7 @@ def work(host: Host) -> None:
         _drop_unneeded(host, decision.trial, cache)
     if cache != loaded:
         with suppress(StoreError):  # without the cache the next run only takes longer
-            contentcache.save(host, cache)
+            hash_cache.save(host, cache)
 
 
 def _perform_without(host: Host, partition: str, trial: Trial, actions: Sequence[Action]) -> None:
@@ -112,7 +112,7 @@ def _perform_without(host: Host, partition: str, trial: Trial, actions: Sequence
             case Secure() | ForgetOnce():
                 if isinstance(action, Secure):
                     _check_idle(host)
-                if why := wayback.why_not_back(host, trial.known_good):
+                if why := way_back.why_not_back(host, trial.known_good):
                     raise LoaderError(
                         f"{lost}, and a restart may not end on the known-good: {why}"
                     )
@@ -139,21 +139,21 @@ def _unlink_initrds(host: Host, trial: Trial) -> None:
     """Copy kept initrds that are hard links, if dracut is new here and would write into them."""
     good = trial.known_good.fingerprint if trial.known_good else ""
     # The known-good first: there may be room for only one copy.
-    for fingerprint in sorted(bootsets.kept(host), key=lambda kept: kept != good):
+    for fingerprint in sorted(boot_sets.kept(host), key=lambda kept: kept != good):
         with suppress(VaultError):  # a damaged boot set is reported when it is needed
-            ownfiles.own_initrds(host, fingerprint)
+            own_files.own_initrds(host, fingerprint)
 
 
 def _drop_unneeded(host: Host, trial: Trial, cache: Cache) -> None:
     """Delete all boot sets but the known-good, the one before it and the candidate."""
     candidate = trial.candidate.boot_set if trial.candidate else None
     needed = {each.fingerprint for each in (trial.known_good, trial.previous, candidate) if each}
-    for fingerprint in bootsets.stored(host):
+    for fingerprint in boot_sets.stored(host):
         if fingerprint not in needed:
             with suppress(VaultError):  # the next run tries again
-                bootsets.drop(host, fingerprint, cache)
+                boot_sets.drop(host, fingerprint, cache)
     with suppress(VaultError):
-        bootsets.finish_interrupted(host)
+        boot_sets.finish_interrupted(host)
 
 
 def _perform_decided(
@@ -214,7 +214,7 @@ def perform(host: Host, loader: Loader, action: Action, cache: Cache) -> None:
         case Keep(boot_set, entry):
             keep(host, loader, Choice(entry=entry, boot_set=boot_set), cache)
         case PinKnownGood(boot_set):
-            bootsets.verify(host, boot_set.fingerprint)
+            boot_sets.verify(host, boot_set.fingerprint)
             _boot_kept(host, loader, boot_set)
         case Repair(boot_set):
             _repair(host, loader, boot_set, cache)
@@ -222,7 +222,7 @@ def perform(host: Host, loader: Loader, action: Action, cache: Cache) -> None:
             _secure(host, loader, boot_set)
         case GiveUp(boot_set):
             with suppress(VaultError):  # the next run deletes what the record does not name
-                bootsets.drop(host, boot_set.fingerprint, cache)
+                boot_sets.drop(host, boot_set.fingerprint, cache)
         case _:
             _perform_on_loader(host, loader, action)
 
@@ -255,27 +255,27 @@ def _unpin(host: Host, loader: Loader) -> None:
         raise NotGivenBackError(str(error)) from error
     service.save_if_possible(lambda: end_marks(host))
     try:
-        aptprotection.unprotect(host)
+        apt_protection.unprotect(host)
     except HostError as error:
         complain(f"autoremove still spares the known-good's packages: {error}")
 
 
 def _repair(host: Host, loader: Loader, boot_set: BootSet, cache: Cache) -> None:
     """Put back what the known-good has lost: its kept files, modules, menu entry and default."""
-    bootsets.finish_interrupted(host)
+    boot_sets.finish_interrupted(host)
     try:
-        bootsets.verify(host, boot_set.fingerprint)
+        boot_sets.verify(host, boot_set.fingerprint)
     except VaultError as error:
         complain(f"{error}: the boot set {shown(boot_set.fingerprint)} is kept again")
         keep_again(host, loader, boot_set, cache, str(error))
-        bootsets.verify(host, boot_set.fingerprint)
+        boot_sets.verify(host, boot_set.fingerprint)
     with ExitStack() as stack:
         # All five steps run even if one fails: without its modules it still has its initrd.
         stack.callback(_boot_kept, host, loader, boot_set)
-        stack.callback(ownfiles.own_initrds, host, boot_set.fingerprint)
-        stack.callback(linkedmodules.add_linked, host, boot_set, cache)
-        stack.callback(secondinitrd.compress_misplaced, host, boot_set.fingerprint)
-        restored = moduletrees.restore_modules(host, boot_set, cache)
+        stack.callback(own_files.own_initrds, host, boot_set.fingerprint)
+        stack.callback(linked_modules.add_linked, host, boot_set, cache)
+        stack.callback(second_initrd.compress_misplaced, host, boot_set.fingerprint)
+        restored = module_trees.restore_modules(host, boot_set, cache)
         if restored:
             complain(restored)
 
@@ -337,7 +337,7 @@ def _secure(host: Host, loader: Loader, boot_set: BootSet) -> None:
     _check_idle(host)
     if not loader.state().entries:  # not a VaultError, which would end all rollback attempts
         raise LoaderError(f"a restart may not end on the known-good: {NO_ENTRY}")
-    bootsets.verify(host, boot_set.fingerprint)
+    boot_sets.verify(host, boot_set.fingerprint)
     boot_kept: Callable[[], None] = partial(_boot_kept, host, loader, boot_set)
     failed = dict.fromkeys(filter(None, map(_failure_of, (loader.forget_once, boot_kept))))
     for why in failed:
@@ -376,7 +376,7 @@ def _boot_kept(host: Host, loader: Loader, boot_set: BootSet) -> None:
     loader.install(parts.boot_files(host, boot_set.fingerprint))
     loader.make_default(KNOWN_GOOD)
     try:
-        aptprotection.protect(host, boot_set.release)
+        apt_protection.protect(host, boot_set.release)
     except HostError as error:
         # The vault has all files, so the packages are not needed.
         complain(f"autoremove may take the known-good's packages: {error}")

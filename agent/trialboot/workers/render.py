@@ -6,7 +6,7 @@ from trialboot.core.errors import HostError
 from trialboot.host.door import Host
 from trialboot.host.files import errors_as, write_durably
 from trialboot.report.metrics import render
-from trialboot.report.statefile import read_state
+from trialboot.report.state_file import read_state
 from trialboot.workers import service
 from trialboot.writers.store import RUN
 

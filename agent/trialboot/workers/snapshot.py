@@ -10,10 +10,10 @@ from trialboot.core.packages.change import PackageChange, difference
 from trialboot.host.door import Host
 from trialboot.host.hashes import Links
 from trialboot.nextboot import snapshot
-from trialboot.nextboot.bootends import record_ends
+from trialboot.nextboot.boot_ends import record_ends
 from trialboot.nextboot.outlook import read_outlook
 from trialboot.workers import service
-from trialboot.writers import contentcache, store
+from trialboot.writers import hash_cache, store
 
 SNAPSHOT = f"{store.STATE}/snapshot.json"
 
@@ -22,14 +22,14 @@ def work(host: Host) -> None:
     """Store the outlook for the daemon, and the whole snapshot for people."""
     trial = store.read_trial(host)
     service.save_if_possible(lambda: record_ends(host, trial))
-    cache = contentcache.load(host)
+    cache = hash_cache.load(host)
     links: Links = {}
     try:
         taken = snapshot.take(host, cache, links)
         outlook = read_outlook(host, trial, taken, cache, links)
     finally:
         # On a slow disk the unit's time may not be enough; the next run continues from here.
-        service.save_if_possible(lambda: contentcache.save(host, cache))
+        service.save_if_possible(lambda: hash_cache.save(host, cache))
     outlook = replace(
         outlook, packages=_changed_packages(host, taken.packages), condition=taken.condition
     )

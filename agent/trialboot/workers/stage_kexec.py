@@ -16,9 +16,9 @@ from trialboot.config import is_armed
 from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import KEXEC_WORD, MenuEntry
-from trialboot.core.trial.staging import Shutdown, candidate_to_start
+from trialboot.core.trial.kexec_staging import Shutdown, candidate_to_start
 from trialboot.core.trial.values import Decision
-from trialboot.host import efivariables, kexecload
+from trialboot.host import efi_variables, kexec_load
 from trialboot.host.door import Host
 from trialboot.loaders.menu_files import host_path, read_menu
 from trialboot.loaders.one_shots.kexec import Kexec
@@ -34,8 +34,8 @@ _FIRMWARE_SETUP: Final = 0x1
 
 def work(
     host: Host,
-    stage: Callable[[Path, Sequence[Path], str], None] = kexecload.stage,
-    unstage: Callable[[], None] = kexecload.unstage,
+    stage: Callable[[Path, Sequence[Path], str], None] = kexec_load.stage,
+    unstage: Callable[[], None] = kexec_load.unstage,
 ) -> None:
     """Stage the candidate that is to be booted once, or print why this is an ordinary reboot."""
     if Kexec(host).read_once() == "":
@@ -69,7 +69,7 @@ def _shutdown(host: Host) -> Shutdown:
 def _read_next_of_firmware(host: Host) -> str | Unknown:
     """Return what the firmware would start after a reset instead of the boot loader, or empty."""
     try:
-        indications = efivariables.read(host, "OsIndications") or b""
+        indications = efi_variables.read(host, "OsIndications") or b""
     except OSError as error:
         return Unknown(f"OsIndications: {error.strerror}")
     setup = int.from_bytes(indications[:8], "little") & _FIRMWARE_SETUP

@@ -17,9 +17,9 @@ from trialboot.core.trial.standstill import Standstill, why_stay
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.host.door import Host
 from trialboot.loaders.one_shots.kexec import Kexec
-from trialboot.nextboot import wayback
+from trialboot.nextboot import way_back
 from trialboot.readers import efi, kernel, startup
-from trialboot.readers.atwork import read_work
+from trialboot.readers.critical_work import read_work
 from trialboot.workers import service
 from trialboot.writers import power, store
 
@@ -53,14 +53,14 @@ def _why_stay(host: Host) -> str:
     trial = decision.trial if isinstance(decision, Decision) else decision
     running = kernel.read_kernel(host)
     out_of_reach = None
-    if isinstance(trial, Trial) and wayback.lost_partition(host):
-        out_of_reach = wayback.why_not_back(host, trial.known_good)
+    if isinstance(trial, Trial) and way_back.lost_partition(host):
+        out_of_reach = way_back.why_not_back(host, trial.known_good)
     now = Standstill(
         armed=is_armed(host),
         trial=trial,
         kernel=running,
         by_kexec=_is_by_kexec(host, running),
-        menu=wayback.read_loader_menu(host),
+        menu=way_back.read_loader_menu(host),
         boot_next=efi.read_boot_next(host),
         judged_here=startup.is_active(host, _DAEMON) is True,
         came_up=startup.has_come_up(host),
@@ -68,7 +68,7 @@ def _why_stay(host: Host) -> str:
         at_work=_read_work(host),
         out_of_reach=out_of_reach,
     )
-    return why_stay(now) or (wayback.why_not_whole(host, trial) if out_of_reach is None else "")
+    return why_stay(now) or (way_back.why_not_whole(host, trial) if out_of_reach is None else "")
 
 
 def _read_work(host: Host) -> str | Unknown:

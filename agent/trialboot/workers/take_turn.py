@@ -10,12 +10,12 @@ import sys
 from contextlib import suppress
 
 from trialboot.config import is_armed
-from trialboot.core.bootset import Fingerprint
+from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import HostError, LoaderError, StoreError, TrialbootError
 from trialboot.core.facts import Unknown
-from trialboot.core.fleet.armed import armed_candidate
-from trialboot.core.fleet.board import Asked, Waiting
-from trialboot.core.fleet.turn import GoingDown, Move, take_turn
+from trialboot.core.gate.armed import armed_candidate
+from trialboot.core.gate.board import Asked, Waiting
+from trialboot.core.gate.turn import GoingDown, Move, take_turn
 from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, next_entry, once_of, without_once
 from trialboot.core.trial.actions import Unpin
 from trialboot.core.trial.marks import Foretold, missed_before
@@ -25,14 +25,14 @@ from trialboot.core.words import Phase
 from trialboot.host.door import Host
 from trialboot.loaders.choice import read_loader
 from trialboot.loaders.interface import Loader
-from trialboot.nextboot import wayback
-from trialboot.nextboot.bootmarks import FORETOLD, foretell, read_foretold, renew_marks
+from trialboot.nextboot import way_back
+from trialboot.nextboot.boot_marks import FORETOLD, foretell, read_foretold, renew_marks
 from trialboot.nextboot.detail import HashedFiles, read_boot_set
 from trialboot.nextboot.waiting import asks_others, is_waiting
 from trialboot.readers.efi import read_boot_next
 from trialboot.readers.startup import read_need
 from trialboot.workers import service
-from trialboot.writers import contentcache, store
+from trialboot.writers import hash_cache, store
 
 
 def work(host: Host) -> None:
@@ -86,10 +86,7 @@ def _check_guard(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
     entry = next((each for each in menu.entries if guard and each.id == guard.entry), None)
     if guard is None or entry is None or once_of(menu) != guard.entry:
         return menu
-    if (
-        read_boot_set(HashedFiles(host=host, cache=contentcache.load(host)), entry)
-        == guard.boot_set
-    ):
+    if read_boot_set(HashedFiles(host=host, cache=hash_cache.load(host)), entry) == guard.boot_set:
         return menu
     loader.forget_once()
     service.announce(f"«{entry.id}» has changed and is not armed yet: the default boots")
@@ -154,8 +151,8 @@ def _foretell(host: Host, menu: Menu, trial: Trial) -> None:
         entry=following.entry.id,
         once=bool(menu.once),
         missed=missed_before(before, ran),
-        behind=wayback.find_behind(host, menu, trial.known_good),
-        partitions=wayback.boot_partitions(host),
+        behind=way_back.find_behind(host, menu, trial.known_good),
+        partitions=way_back.boot_partitions(host),
     )
     foretell(host, foretold)
 
@@ -169,7 +166,7 @@ def _loads(
         return Unknown(f"the boot menu has no entry «{candidate.entry}» any more")
     if answer is None or not answer.permission.is_given:
         return Unknown("not looked at")
-    found = read_boot_set(HashedFiles(host=host, cache=contentcache.load(host)), entry)
+    found = read_boot_set(HashedFiles(host=host, cache=hash_cache.load(host)), entry)
     return found if isinstance(found, Unknown) else found.fingerprint
 
 

@@ -16,7 +16,7 @@ from trialboot.host.output import say
 from trialboot.readers.ebpf_objects import read_objects
 from trialboot.report.progress import VerifyProgress, delete_progress, write_progress
 from trialboot.report.rows import causes_first
-from trialboot.verify import learned, verification
+from trialboot.verify import contract_store, verification
 from trialboot.workers import service
 from trialboot.writers import store
 
@@ -34,7 +34,7 @@ def work(host: Host) -> None:
     longer be able to reach this node and correct it. With a mistake, only a worse verdict is
     stored.
     """
-    learned.repair_learned(host)
+    contract_store.repair_learned(host)
     mistake = None
     try:
         config = read_config(host)
@@ -49,7 +49,7 @@ def work(host: Host) -> None:
     with_headroom = verification.with_headroom(judgement, objects)
     store.save(host, store.JUDGEMENT, with_headroom, mode=0o644)
     service.save_if_possible(lambda: _learn(host, judgement, observation))
-    service.save_if_possible(lambda: learned.remember_proof(host, judgement))
+    service.save_if_possible(lambda: contract_store.remember_proof(host, judgement))
     service.save_if_possible(lambda: store.save(host, NETWORK, observation))
     service.save_if_possible(lambda: store.save(host, EBPF, objects))
 
@@ -68,10 +68,10 @@ def report_progress(host: Host, pending: verification.Pending) -> None:
 
 
 def _learn(host: Host, judgement: Judgement, observation: Observation) -> None:
-    contract = learned.learn_from(host, judgement, observation)
+    contract = contract_store.learn_from(host, judgement, observation)
     if isinstance(contract, Unknown):
         say(f"nothing was learned from this boot: {contract.why}")
-    learned.remember_unlearned(host, contract, observation)
+    contract_store.remember_unlearned(host, contract, observation)
 
 
 if __name__ == "__main__":

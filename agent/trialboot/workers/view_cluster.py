@@ -2,8 +2,8 @@
 
 import sys
 
-from trialboot.verify import clusterpoll
+from trialboot.verify import cluster_poll
 from trialboot.workers import service
 
 if __name__ == "__main__":
-    sys.exit(service.run(clusterpoll.WORKER, clusterpoll.work))
+    sys.exit(service.run(cluster_poll.WORKER, cluster_poll.work))

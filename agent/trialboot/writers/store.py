@@ -12,12 +12,12 @@ from trialboot.core import places
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.fleet.board import Membership
+from trialboot.core.gate.board import Membership
 from trialboot.core.regex import regex
-from trialboot.core.trial.absence import Absence
-from trialboot.core.trial.bootend import Ends
+from trialboot.core.trial.after_downgrade import only_reports, recalled
+from trialboot.core.trial.boot_end import Ends
+from trialboot.core.trial.downtime import Absence
 from trialboot.core.trial.node import DesiredState, Notice
-from trialboot.core.trial.recalling import only_reports, recalled
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.host import records
 from trialboot.host.door import Host
@@ -68,6 +68,10 @@ ASKED: Final = f"{RUN}/fleet.json"
 """The fleet's last answer, for people and metrics: an `Asked`."""
 PERMISSION: Final = f"{RUN}/leave"
 """The fleet's answer to the reboot that is under way: an `Asked`."""
+REBOOT_INTENT: Final = f"{RUN}/reboot-intent.json"
+"""When `may-reboot` last asked the worker to reserve this node's turn: a `Timestamp`."""
+RETRY_REQUEST: Final = f"{RUN}/retry-request.json"
+"""When the node worker found the request of `kubectl trialboot retry`: a `Timestamp`."""
 
 _DECISION: Final = f"{STATE}/decision.json"
 _VOLATILE_DECISION: Final = f"{RUN}/decision.json"

@@ -4,7 +4,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from tests.system import toys
-from tests.system.clusternode import TOOLS
+from tests.system.cluster_node import TOOLS
 from tests.system.switch import SERVER
 from tests.system.toys import Toy
 

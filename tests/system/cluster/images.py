@@ -19,7 +19,7 @@ import pytest
 
 from tests.system import ansible, helm, kubeserver, roots
 from tests.system.cluster import nodes
-from tests.system.madeonce import made_once
+from tests.system.made_once import made_once
 from tests.vm import command
 
 _PAUSE: Final = """\

@@ -18,7 +18,7 @@ from typing import Final
 from tests.fakes import kured
 from tests.fakes.folder import write
 from tests.system import ansible, helm
-from tests.system.clusternode import Node
+from tests.system.cluster_node import Node
 from tests.system.kubeserver import KubeServer
 from tests.system.switch import Switch
 from trialboot import __version__

@@ -9,8 +9,8 @@ from typing import Final
 
 from tests.fakes import kubelet
 from tests.fakes.folder import write
-from tests.system import clusternode, kubeserver, roots, toys
-from tests.system.clusternode import Node
+from tests.system import cluster_node, kubeserver, roots, toys
+from tests.system.cluster_node import Node
 from tests.system.kubeserver import KubeServer
 from tests.system.packages import Installed
 from tests.system.switch import Switch
@@ -39,7 +39,7 @@ def template(folder: Path) -> Iterator[Path]:
         shutil.copy(kubeserver.programs() / "kubelet", installed / "usr/bin")
         toys.lay(installed)
         Installed(installed).apt("update")
-        with clusternode.bootable(installed, folder, _FILES) as place:
+        with cluster_node.bootable(installed, folder, _FILES) as place:
             yield place
 
 
@@ -69,7 +69,7 @@ def joined(
 ) -> Iterator[Node]:
     """Boot a copy of the template as a node of a cluster, named as its folder."""
     name, number = folder.name, number_of(folder.name)
-    with clusternode.copied(original, folder) as place:
+    with cluster_node.copied(original, folder) as place:
         server.keys.issue_node(name, name=name)
         kubelet.install(place, server.keys, server.url, name=name)
         write(place, "etc/hostname", f"{name}\n")

@@ -14,7 +14,7 @@ from tests.system.cluster import images, nodes
 from tests.system.cluster.controlplane import control_plane
 from tests.system.cluster.laptop import Laptop, commands_of_manual, laptop
 from tests.system.cluster.registry import Registry
-from tests.system.clusternode import TOOLS, Node
+from tests.system.cluster_node import TOOLS, Node
 from tests.system.kubeserver import KubeServer
 from tests.system.switch import Switch
 from tests.system.toys import Toy

@@ -13,7 +13,7 @@ from tests.fakes.folder import Clock, folder_host, write
 from trialboot.cli import commands
 from trialboot.config import PATH, Config, read_config
 from trialboot.core.errors import HostError
-from trialboot.report import statefile
+from trialboot.report import state_file
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -96,7 +96,7 @@ class Shell(Screen):
         self.write(PATH, text)
 
     def knows(self, made: dict[str, Any]) -> None:
-        statefile.write_state(self.host, made)
+        state_file.write_state(self.host, made)
 
     def config(self) -> Config:
         return read_config(self.host)

@@ -17,9 +17,9 @@ from tests.unit.screens.reader import Terminal, as_nobody
 from trialboot.cli import commands as cli
 from trialboot.cli.arming import with_setting
 from trialboot.config import DISARMED, DROP_INS, PATH, Least, Mode, parse_config
-from trialboot.core.doctor.diagnosis import ROWS
 from trialboot.core.errors import ConfigError, HostError, LoaderError
 from trialboot.core.verify.unlearned import Unlearned
+from trialboot.features.doctor.rules.diagnosis import ROWS
 from trialboot.writers import store
 
 RAID: Final = "22 1 9:0 / / rw - ext4 /dev/md0 rw\n"

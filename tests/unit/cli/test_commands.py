@@ -37,9 +37,9 @@ from trialboot.core.nextboot.change import Change
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Area, Outcome, Phase
 from trialboot.report.layout import Style, render
-from trialboot.report.nextscreen import next_screen
-from trialboot.report.statusscreen import status_screen
-from trialboot.report.whyscreen import why_screen
+from trialboot.report.next_screen import next_screen
+from trialboot.report.status_screen import status_screen
+from trialboot.report.why_screen import why_screen
 from trialboot.verify.proof import reached_before
 from trialboot.writers import store
 
@@ -397,8 +397,8 @@ def test_the_parser_of_one_command_says_what_that_of_all_says() -> None:
 
 @pytest.mark.parametrize("command", cli.COMMANDS, ids=lambda command: command.names[0])
 def test_the_function_of_a_command_takes_each_of_its_options(command: Any) -> None:
-    module, _, name = command.function.partition(".")
-    function = getattr(import_module(f"trialboot.cli.{module}"), name)
+    module, _, name = command.function.rpartition(".")
+    function = getattr(import_module(f"trialboot.{module}"), name)
     parser = argparse.ArgumentParser(add_help=False)
     for add in command.options:
         add(parser)

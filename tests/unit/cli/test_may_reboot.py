@@ -11,10 +11,10 @@ from tests.unit.cli.shell import Shell
 from tests.unit.report.test_state import NEW, state, trial
 from trialboot.cli.may_reboot import PAUSE, RESERVE_PATIENCE
 from trialboot.core.errors import HostError
-from trialboot.core.fleet.board import Asked, Permission
+from trialboot.core.gate.board import Asked, Permission
 from trialboot.core.words import Answer, Phase
-from trialboot.nextboot.fleetmemory import REBOOT_INTENT
 from trialboot.writers import store
+from trialboot.writers.store import REBOOT_INTENT
 
 FIRST = "worker-1 tries it first"
 AWAY = "org.trialboot1 Status: The name org.trialboot1 was not provided by any .service files"

@@ -8,7 +8,7 @@ from tests.fakes.apiserver import ApiServer
 from trialboot.cluster.api import Api, Body
 from trialboot.cluster.view import parse_node, parse_pods, parse_service, read_view, with_backends
 from trialboot.core.errors import ClusterAwayError
-from trialboot.core.verify.clusterview import Backend, ClusterView, NodePod, PodContainer, Service
+from trialboot.core.verify.cluster_view import Backend, ClusterView, NodePod, PodContainer, Service
 
 BOOT = "this-boot"
 

@@ -13,8 +13,8 @@ from tests.unit.cluster.test_node import NOTICE, PROVEN, TRIAL
 from trialboot.cluster.cordon import OWNERSHIP
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
 from trialboot.core.facts import ApiServer as Met
-from trialboot.core.trial.absence import Absence
-from trialboot.core.trial.aroundreboot import AFTER_BOOT
+from trialboot.core.trial.downtime import Absence
+from trialboot.core.trial.reboot_cordon import AFTER_BOOT
 from trialboot.host.door import Host
 from trialboot.workers import node
 from trialboot.writers import store

@@ -6,8 +6,8 @@ import pytest
 
 from trialboot.core.architecture import ARCHITECTURES, X86_64, Architecture, architecture_of
 from trialboot.core.loaders.efi import LoadOption, Partition
-from trialboot.core.loaders.espimages import Image, image_of, is_grub
-from trialboot.core.nextboot.guest import Guest, qemu_command
+from trialboot.core.loaders.esp_images import Image, image_of, is_grub
+from trialboot.features.rehearsal.rules.guest import Guest, qemu_command
 
 ARM64 = ARCHITECTURES["aarch64"]
 OPTIONAL = {"disk_controller", "words"}

@@ -1,7 +1,7 @@
 """Words that are stored and sent by their released names, and read by people as others."""
 
-from trialboot.core.trial.history import End
 from trialboot.core.words import Phase, read_as
+from trialboot.features.history.rules.boots import End
 
 
 def test_people_read_of_a_failure() -> None:

@@ -22,7 +22,7 @@ from tests.fakes.folder import Clock, folder_host, write
 from trialboot.core.trial.actions import Reboot, Secure
 from trialboot.core.trial.values import Choice, Decision, Trial
 from trialboot.core.words import Outcome, Phase
-from trialboot.report.statefile import read_state
+from trialboot.report.state_file import read_state
 from trialboot.writers import store
 
 dbus = pytest.importorskip("dbus")

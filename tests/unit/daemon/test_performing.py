@@ -38,7 +38,7 @@ from trialboot.core.trial.events import (
     Retried,
     Seen,
 )
-from trialboot.core.trial.giving_back import after
+from trialboot.core.trial.loader_release import after
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.values import Choice, Condemned, Decision, Drill, Failure, Policy, Trial

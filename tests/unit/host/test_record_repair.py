@@ -8,11 +8,11 @@ import pytest
 from tests.fakes.folder import folder_host
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
+from trialboot.features.load_test.object_store import MANIFEST
+from trialboot.features.rehearsal.last_result import RECORD
 from trialboot.host import record_repair, records
 from trialboot.host.door import Host
-from trialboot.nextboot.rehearsed import RECORD
 from trialboot.writers import store
-from trialboot.writers.objects import MANIFEST
 
 REACHED: Final = "/var/lib/trialboot/reached.json"
 WORDS: Final = tuple[str, ...]

@@ -13,16 +13,16 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import folder_host
-from trialboot.core.bootset import BootSet
+from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import HostError
-from trialboot.core.filetree import tree_identity
+from trialboot.core.file_tree import tree_identity
 from trialboot.core.loaders.menu import KNOWN_GOOD, next_entry
 from trialboot.host.door import Host
 from trialboot.host.hashes import file_sha256, read_tree
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.menu_files import read_menu
-from trialboot.writers.vault import bootsets, parts
-from trialboot.writers.vault.bootsets import Sources
+from trialboot.writers.vault import boot_sets, parts
+from trialboot.writers.vault.boot_sets import Sources
 
 HERE = Path(__file__).parent
 PLAIN = (HERE / "debian12-grub.cfg").read_text(encoding="utf-8")
@@ -172,7 +172,7 @@ def make_node(root, **mkconfig):
 def kept(node):
     """Keep the old kernel."""
     boot_set = node.boot_set()
-    bootsets.keep(node.host, boot_set, node.sources())
+    boot_sets.keep(node.host, boot_set, node.sources())
     return parts.boot_files(node.host, boot_set.fingerprint)
 
 

@@ -15,9 +15,9 @@ from tests.unit.boot_hosts import (
 from tests.unit.loaders.asked import boots
 from tests.unit.loaders.host_folder import OLD as OLD_BY_GRUB
 from tests.unit.loaders.host_folder import SIMPLE, make_node
-from trialboot.core.bootset import BootSet
-from trialboot.core.filetree import tree_identity
-from trialboot.core.loaders.keptboot import KeptBoot
+from trialboot.core.boot_set import BootSet
+from trialboot.core.file_tree import tree_identity
+from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import KNOWN_GOOD, MenuEntry
 from trialboot.host.door import Host
 from trialboot.host.hashes import file_sha256, read_tree
@@ -25,8 +25,8 @@ from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.interface import Loader
 from trialboot.loaders.systemd_boot import SystemdBoot
-from trialboot.writers.vault import bootsets, parts
-from trialboot.writers.vault.bootsets import Sources
+from trialboot.writers.vault import boot_sets, parts
+from trialboot.writers.vault.boot_sets import Sources
 
 
 @dataclass(frozen=True)
@@ -46,7 +46,7 @@ class Machine:
 
     def kept(self) -> KeptBoot:
         """Keep the older kernel."""
-        bootsets.keep(self.host, self.boot_set, self.sources)
+        boot_sets.keep(self.host, self.boot_set, self.sources)
         return self.files
 
     @property

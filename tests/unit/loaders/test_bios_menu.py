@@ -6,7 +6,7 @@ import pytest
 
 from tests.fakes.boot_programs import SECTOR, boot_sector, core_image, installed
 from tests.unit.loaders.host_folder import UUID, make_node
-from trialboot.core.doctor.examined import Instead
+from trialboot.core.loaders.boot_path import Instead
 from trialboot.core.loaders.menu import Menu
 from trialboot.loaders.menu_files import read_instead, read_menu
 

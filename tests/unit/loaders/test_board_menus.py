@@ -4,17 +4,17 @@ import pytest
 
 from tests.fakes.kernel_images import gzip_image
 from tests.unit.answers import known
-from tests.unit.core.loaders.test_configtxt import PI4, UBUNTU
+from tests.unit.core.loaders.test_config_txt import PI4, UBUNTU
 from tests.unit.nextboot.test_snapshot import look, set_of
 from tests.unit.workers.debian_host import NEW, OLD, debian
-from trialboot.cli.examination import examine
 from trialboot.core.architecture import ARCHITECTURES
-from trialboot.core.doctor.diagnosis import against_arming, diagnose
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.bootedentry import entry_of
+from trialboot.core.loaders.booted_entry import entry_of
 from trialboot.core.loaders.extlinux import EXTLINUX
 from trialboot.core.loaders.menu import next_entry
 from trialboot.daemon.snapshots import WATCHED
+from trialboot.features.doctor.examination import examine
+from trialboot.features.doctor.rules.diagnosis import against_arming, diagnose
 from trialboot.loaders.board_menus import CONFIG_TXT, EXTLINUX_CONF, RASPBERRY_PI
 from trialboot.loaders.menu_files import read_menu
 

@@ -35,7 +35,7 @@ from trialboot.core.trial.machine import step
 from trialboot.core.trial.values import Choice, Policy, Trial
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Level, Outcome, Phase
-from trialboot.host import efivariables
+from trialboot.host import efi_variables
 from trialboot.loaders.menu_files import read_menu
 from trialboot.loaders.one_shots.boot_next import BootNext
 from trialboot.loaders.one_shots.carriers import carrier_for, other_carriers
@@ -336,7 +336,7 @@ def test_firmware_that_forgets_what_it_was_told_is_noticed(tmp_path, monkeypatch
     node, _ = boot_next_node(tmp_path)
     monkeypatch.setattr(os, "write", lambda _, content: len(content))
     with pytest.raises(OSError, match="did not accept"):
-        efivariables.write(node.host, "BootNext", b"12")
+        efi_variables.write(node.host, "BootNext", b"12")
 
 
 @pytest.mark.parametrize("code", [errno.EROFS, errno.ENOSPC, errno.EIO])

@@ -13,7 +13,7 @@ from trialboot.core.loaders.menu import BOOT_NEXT, KNOWN_GOOD, OWN_BLOCK, RAID_M
 from trialboot.loaders.one_shots.carriers import carrier_for, why_perhaps_lost
 from trialboot.loaders.one_shots.lost import LOST_BY
 from trialboot.loaders.one_shots.trial_block import SET_IN_THIS_BOOT
-from trialboot.writers.vault import bootsets
+from trialboot.writers.vault import boot_sets
 
 ON_ESP, BY_FIRMWARE = Carrier(OWN_BLOCK, "/boot/efi"), Carrier(BOOT_NEXT, "/boot/efi")
 ESP_BLOCK = "boot/efi/trialboot/trial.env"
@@ -146,5 +146,5 @@ def test_a_host_that_an_earlier_release_armed_is_disarmed_completely(tmp_path, i
     if is_taken_over:
         grub.boot_once(SIMPLE)
     grub.remove()
-    bootsets.drop(node.host, node.boot_set().fingerprint)
+    boot_sets.drop(node.host, node.boot_set().fingerprint)
     assert tree(tmp_path) == before

@@ -10,7 +10,7 @@ from tests.unit.loaders.test_kexec import allowed
 from tests.unit.loaders.test_own_block import raid_node as with_plain_partition
 from tests.unit.loaders.test_raid_member import raid_node as with_members
 from trialboot.core.loaders.menu import KNOWN_GOOD
-from trialboot.writers.vault import bootsets
+from trialboot.writers.vault import boot_sets
 
 
 def boot_next(root):
@@ -31,7 +31,7 @@ MAKERS = (boot_next, boot_next_on_raid, block_on_esp, with_plain_partition, with
 def give_back(node, grub):
     for _ in range(2):
         grub.remove()
-    bootsets.drop(node.host, node.boot_set().fingerprint)
+    boot_sets.drop(node.host, node.boot_set().fingerprint)
 
 
 @pytest.mark.parametrize("make", MAKERS)

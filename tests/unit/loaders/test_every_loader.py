@@ -9,7 +9,7 @@ from tests.unit.loaders.asked import against
 from tests.unit.loaders.host_folder import every_cut
 from tests.unit.loaders.machines import MAKERS, debian, fedora, systemd_boot, tree
 from trialboot.core.errors import LoaderError, VaultError
-from trialboot.core.loaders.keptboot import KeptBoot
+from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import KNOWN_GOOD, wanted_entry
 from trialboot.loaders.choice import loader_of
 from trialboot.loaders.entries import against_kernel
@@ -17,7 +17,7 @@ from trialboot.loaders.grub import Grub
 from trialboot.loaders.grub_bls import GrubBls
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
 from trialboot.loaders.systemd_boot import SystemdBoot
-from trialboot.writers.vault import bootsets
+from trialboot.writers.vault import boot_sets
 
 every = pytest.mark.parametrize("make", MAKERS)
 
@@ -61,7 +61,7 @@ def test_all_may_be_said_twice_and_ends_as_it_began(tmp_path, make, has_own):
     for _ in range(2):
         loader.remove()
     assert (machine.boots().id, loader.state().known_good) == (own, "")
-    bootsets.drop(machine.host, machine.boot_set.fingerprint)
+    boot_sets.drop(machine.host, machine.boot_set.fingerprint)
     assert tree(tmp_path) == before
 
 
@@ -96,7 +96,7 @@ def test_the_vault_does_not_drop_what_our_entry_boots(tmp_path, make):
     machine.install()
     for _ in range(2):
         with pytest.raises(VaultError, match="known-good entry boots"):
-            bootsets.drop(machine.host, machine.boot_set.fingerprint)
+            boot_sets.drop(machine.host, machine.boot_set.fingerprint)
         machine.host.path(KNOWN_GOOD_FILE).unlink(missing_ok=True)
 
 
@@ -190,8 +190,8 @@ def test_a_power_cut_anywhere_leaves_a_bootable_host(tmp_path, make, has_own):
             try_and_give_back(machine)
         if cut.happened:
             machine.boots()
-            for fingerprint in bootsets.kept(machine.host):
-                bootsets.verify(machine.host, fingerprint)
+            for fingerprint in boot_sets.kept(machine.host):
+                boot_sets.verify(machine.host, fingerprint)
             try_and_give_back(machine)
         assert tree(cut.root) == before
 
@@ -201,4 +201,4 @@ def try_and_give_back(machine):
     loader.boot_once(machine.new)
     loader.forget_once()
     loader.remove()
-    bootsets.drop(machine.host, machine.boot_set.fingerprint)
+    boot_sets.drop(machine.host, machine.boot_set.fingerprint)

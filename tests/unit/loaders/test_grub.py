@@ -13,7 +13,7 @@ from trialboot.core.errors import LoaderError
 from trialboot.core.loaders.grub import parse_environment
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.loaders.grub import Grub
-from trialboot.writers.vault import bootsets, layout, parts
+from trialboot.writers.vault import boot_sets, layout, parts
 
 
 def tree(root):
@@ -191,7 +191,7 @@ def test_a_new_known_good_that_fails_leaves_the_old_one(tmp_path):
     grub = pinned(node)
     old = node.boot_set().fingerprint
     new = node.boot_set("6.12.117-amd64")
-    bootsets.keep(node.host, new, node.sources("6.12.117-amd64"))
+    boot_sets.keep(node.host, new, node.sources("6.12.117-amd64"))
     node.mkconfig.refuse = "grub-mkconfig"
     with pytest.raises(LoaderError):
         grub.install(parts.boot_files(node.host, new.fingerprint))

@@ -11,7 +11,7 @@ from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.host.hashes import file_sha256
 from trialboot.loaders.menu_files import host_path
 from trialboot.loaders.own_entry import edits
-from trialboot.writers.vault import bootsets, remains
+from trialboot.writers.vault import boot_sets, remains
 
 TREE = "/boot/board.dtb"
 
@@ -51,12 +51,12 @@ def test_a_damaged_tree_is_found_and_replaced_by_a_whole_one(tmp_path):
     file.unlink()
     file.write_text("damaged")
     with pytest.raises(VaultError, match=r"devicetree\.dtb is not what"):
-        bootsets.verify(host, boot_set.fingerprint)
+        boot_sets.verify(host, boot_set.fingerprint)
     places = (remains.kept_sources(host, boot_set), machine.sources)
     found = known(remains.remaining(host, boot_set, places, {}))
     assert found.devicetree == TREE
-    bootsets.keep(host, boot_set, found)
-    bootsets.verify(host, boot_set.fingerprint)
+    boot_sets.keep(host, boot_set, found)
+    boot_sets.verify(host, boot_set.fingerprint)
     assert "device tree" in why_not(
         remains.remaining(host, boot_set, [replace(machine.sources, devicetree="/gone")], {})
     )

@@ -25,7 +25,7 @@ from tests.unit.boot_hosts import (
 from tests.unit.loaders.host_folder import PLAIN
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import Resolved, next_entry, wanted_entry
-from trialboot.core.loaders.systemdboot import LOADER_VENDOR
+from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
 from trialboot.loaders.choice import is_controlled, loader_of
 from trialboot.loaders.menu_files import host_path, read_menu
 

@@ -7,7 +7,7 @@ from tests.unit.loaders.host_folder import SIMPLE, reached
 from tests.unit.loaders.test_boot_next import grub_takes
 from tests.unit.loaders.test_systemd_boot import NEW_ENTRY, install
 from trialboot.core.loaders.menu import KNOWN_GOOD, NOT_STARTED, next_entry
-from trialboot.core.loaders.systemdboot import LOADER_VENDOR
+from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
 from trialboot.loaders.menu_files import read_menu
 from trialboot.loaders.one_shots.carriers import why_perhaps_lost
 

@@ -17,7 +17,7 @@ from tests.unit.loaders.host_folder import (
     reached,
 )
 from trialboot.core.errors import LoaderError
-from trialboot.core.formats.smallfat import SIZE, SmallFat, format_small_fat, parse_small_fat
+from trialboot.core.formats.small_fat import SIZE, SmallFat, format_small_fat, parse_small_fat
 from trialboot.core.loaders.grub import format_environment, parse_environment
 from trialboot.core.loaders.menu import KNOWN_GOOD, RAID_MEMBER, Carrier, next_entry
 from trialboot.core.words import Level

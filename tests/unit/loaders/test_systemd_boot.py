@@ -18,15 +18,16 @@ from tests.unit.loaders import asked
 from tests.unit.loaders.asked import against, protection_of
 from tests.unit.loaders.machines import of_systemd_boot
 from trialboot.core.errors import LoaderError
-from trialboot.core.loaders.keptboot import KeptBoot
+from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import BOOT_WORD, KNOWN_GOOD, next_entry, wanted_entry
-from trialboot.core.loaders.systemdboot import LOADER_VENDOR, OURS
+from trialboot.core.loaders.systemd_boot import LOADER_VENDOR, OURS
 from trialboot.core.trial.actions import Unpin
 from trialboot.core.words import Level
 from trialboot.loaders.menu_files import boot_sets
 from trialboot.loaders.systemd_boot import SystemdBoot
 from trialboot.workers import pin, uninstall
-from trialboot.writers.vault import bootsets, layout
+from trialboot.writers.vault import boot_sets as vault
+from trialboot.writers.vault import layout
 
 OLD_ENTRY = f"{MACHINE}-{OLD}.conf"
 NEW_ENTRY = f"{MACHINE}-{NEW}.conf"
@@ -117,7 +118,7 @@ def test_disarm_waits_for_a_partition_that_is_not_mounted(tmp_path):
         pin.perform(host.host, loader, Unpin(), {})
     elsewhere.rename(esp)
     pin.perform(host.host, loader, Unpin(), {})
-    bootsets.drop(host.host, of_systemd_boot(host).boot_set.fingerprint)
+    vault.drop(host.host, of_systemd_boot(host).boot_set.fingerprint)
     assert {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()} == before
 
 

@@ -9,11 +9,11 @@ import pytest
 
 from tests.unit.loaders.efi_host import ESP, NETWORK, UDEV, Firmware, add_twin, arm
 from tests.unit.loaders.host_folder import SIMPLE, make_node, reached
-from trialboot.core.doctor.boot import against_order
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.efi import LoadOption, format_number, format_option, format_order
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.menu import KNOWN_GOOD
+from trialboot.features.doctor.rules.boot import against_order
 from trialboot.loaders.firmware_order import read_boot_order
 from trialboot.loaders.one_shots.boot_next import BootNext
 from trialboot.loaders.one_shots.carriers import carrier_for, why_perhaps_lost

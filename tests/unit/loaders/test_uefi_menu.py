@@ -12,8 +12,8 @@ from tests.unit.loaders.efi_host import ESP, UDEV, Firmware, uefi_node
 from tests.unit.loaders.grub_image import grub_image
 from tests.unit.loaders.host_folder import OLD, PLAIN, UUID
 from tests.unit.screens.reader import as_nobody
-from trialboot.core.doctor.examined import Instead
 from trialboot.core.facts import Unknown
+from trialboot.core.loaders.boot_path import Instead
 from trialboot.core.loaders.efi import LoadOption, format_number, format_option, format_order
 from trialboot.core.loaders.menu import Menu
 from trialboot.loaders.menu_files import read_instead, read_menu

@@ -9,7 +9,7 @@ from tests.unit.core.loaders.test_obstacles import ENTRY, HEADER, WITH, WITHOUT
 from tests.unit.nextboot.test_snapshot import boot_after_all, look, rows, set_of, why
 from tests.unit.workers.debian_host import NEW, OLD, Debian, debian
 from trialboot.core.facts import Unknown
-from trialboot.core.filetree import Tree, tree_identity
+from trialboot.core.file_tree import Tree, tree_identity
 from trialboot.core.loaders.menu import NEEDS_INITRD
 from trialboot.core.trial.values import Choice
 

@@ -16,8 +16,8 @@ from trialboot.core.trial.outlook import booted_of
 from trialboot.core.trial.values import Choice, Policy, Trial
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
-from trialboot.writers.vault import bootsets
-from trialboot.writers.vault.bootsets import Sources
+from trialboot.writers.vault import boot_sets
+from trialboot.writers.vault.boot_sets import Sources
 
 ARMED = Policy(armed=True)
 
@@ -51,7 +51,7 @@ def assert_first_reboot_is_a_trial(host: Node, trial: Trial) -> None:
         firmware="/lib/firmware",
         modules=f"/lib/modules/{OLD}",
     )
-    bootsets.keep(host.host, keep.boot_set, sources)
+    boot_sets.keep(host.host, keep.boot_set, sources)
     host.remember(pinned.trial)
     outlook = host.look()
     assert outlook.provisional in outlook.not_seen

@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from tests.unit.boot_hosts import OLD, BootHost, controlled_fedora, controlled_systemd_boot
-from trialboot.core.bootset import BootSet
+from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import VaultError
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.filetree import tree_identity
+from trialboot.core.file_tree import tree_identity
 from trialboot.core.loaders.menu import Menu
 from trialboot.core.trial.actions import Keep, PinKnownGood, Repair
 from trialboot.core.trial.values import Decision, Trial
@@ -20,7 +20,7 @@ from trialboot.nextboot import snapshot
 from trialboot.nextboot.outlook import read_outlook
 from trialboot.workers import pin
 from trialboot.writers import store
-from trialboot.writers.vault import bootsets, parts
+from trialboot.writers.vault import boot_sets, parts
 
 RUNNING = {
     "/proc/version": f"Linux version {OLD} (a@b) #1 SMP\n",
@@ -81,11 +81,11 @@ def test_it_is_compressed_where_systemd_boot_puts_it_at_an_odd_place(
     if power_cut:  # between the two files
         second.write_bytes(gzip.compress(plain, mtime=0))
         with pytest.raises(VaultError, match="it changed"):
-            bootsets.verify(host.host, trial.known_good.fingerprint)
+            boot_sets.verify(host.host, trial.known_good.fingerprint)
     store.save_decision(host.host, Decision(trial=trial, todo=(Repair(trial.known_good),)))
     pin.work(host.host)
     assert gzip.decompress(second.read_bytes()) == plain
-    bootsets.verify(host.host, trial.known_good.fingerprint)
+    boot_sets.verify(host.host, trial.known_good.fingerprint)
     assert damage(host, trial) == ()
 
 

@@ -25,13 +25,13 @@ from tests.unit.workers.debian_host import (
     menu_of,
 )
 from trialboot.config import PATH as CONFIG
-from trialboot.core.bootset import UNREAD, BootSet, Fingerprint
+from trialboot.core.boot_set import UNREAD, BootSet, Fingerprint
 from trialboot.core.errors import HostError, LoaderError, StoreError
 from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.filetree import Tree, tree_identity
+from trialboot.core.file_tree import Tree, tree_identity
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.grub import format_environment
-from trialboot.core.loaders.grubwords import as_script
+from trialboot.core.loaders.grub_lexer import as_script
 from trialboot.core.loaders.menu import BOOT_WORD, INSTEAD_WORD, KEXEC_WORD, KNOWN_GOOD
 from trialboot.core.protection import Protection
 from trialboot.core.trial.events import Seen
@@ -46,11 +46,11 @@ from trialboot.host.hashes import file_sha256
 from trialboot.loaders import own_menu
 from trialboot.loaders.one_shots.kexec import KNOWN_BY
 from trialboot.nextboot import snapshot
-from trialboot.nextboot.bootmarks import foretell
+from trialboot.nextboot.boot_marks import foretell
 from trialboot.nextboot.outlook import read_outlook
-from trialboot.writers import contentcache, store
-from trialboot.writers.vault import bootsets, ownfiles, parts
-from trialboot.writers.vault.bootsets import Sources
+from trialboot.writers import hash_cache, store
+from trialboot.writers.vault import boot_sets, own_files, parts
+from trialboot.writers.vault.boot_sets import Sources
 
 NOTHING: Final = "The next boot changes nothing that could be seen."
 """The folder shows neither devices nor routes, and has no configuration of its kernels."""
@@ -71,10 +71,10 @@ def upgrade(host: Debian) -> None:
 
 def look(host: Debian, trial: Trial | None = None) -> Outlook:
     """Look as the worker does: with what was hashed before, and remembering what is hashed now."""
-    cache = contentcache.load(host.host)
+    cache = hash_cache.load(host.host)
     taken = snapshot.take(host.host, cache)
     found = read_outlook(host.host, trial or Trial(), taken, cache)
-    contentcache.save(host.host, cache)
+    hash_cache.save(host.host, cache)
     return found
 
 
@@ -492,7 +492,7 @@ def keep(host: Debian, boot_set: BootSet, release: str = OLD, modules: str = "")
         firmware="/lib/firmware",
         modules=modules,
     )
-    bootsets.keep(host.host, boot_set, sources)
+    boot_sets.keep(host.host, boot_set, sources)
 
 
 NO_ENTRY: Final = "the boot menu has no entry for the known-good any more"
@@ -633,7 +633,7 @@ def test_a_rebuilt_initrd_of_the_same_kernel_is_a_candidate_and_harms_nothing_ke
     assert rows(outlook) == [(Area.INITRD, f"initrd of {OLD}", "as before", "rebuilt")]
     assert set_of(outlook.wanted).fingerprint != good.fingerprint
     assert outlook.damage == (NO_ENTRY,)  # in this folder nobody made one
-    bootsets.verify(host.host, good.fingerprint)
+    boot_sets.verify(host.host, good.fingerprint)
 
 
 def test_kept_modules_that_were_written_in_place_are_damage(host: Debian) -> None:
@@ -681,14 +681,14 @@ def test_the_generation_before_is_nothing_to_go_back_to_once_it_went_for_a_candi
     trial = Trial(known_good=good, pinned=True, previous=before)
     keep(host, good)
     assert look(host, trial).crowded is None
-    bootsets.drop(host.host, before.fingerprint)
+    boot_sets.drop(host.host, before.fingerprint)
     found = look(host, trial).crowded
     assert found is not None
     assert (found.fingerprint, found.why) == (
         before.fingerprint,
         "its files are gone from the vault",
     )
-    bootsets.drop(host.host, good.fingerprint)
+    boot_sets.drop(host.host, good.fingerprint)
     assert look(host, trial).crowded is None  # its partition may not be mounted
 
 
@@ -699,7 +699,7 @@ def test_a_kept_initrd_that_dracut_would_write_over_is_damage_before_it_does(
     host.write("/usr/bin/dracut", "")
     shared = "the kept initrd.img is hard-linked to a file that dracut overwrites"
     assert look(host, trial).damage == (shared, NO_ENTRY)
-    ownfiles.own_initrds(host.host, good.fingerprint)
+    own_files.own_initrds(host.host, good.fingerprint)
     assert look(host, trial).damage == (NO_ENTRY,)
 
 
@@ -836,7 +836,7 @@ def test_what_was_not_armed_is_not_taken_for_the_candidate(host: Debian) -> None
     host.boots(OLD, boot=NEXT_BOOT, command_line=f"BOOT_IMAGE=/vmlinuz-{NEW} {ARGUMENTS}")
     assert f"but {OLD} runs" in why(look(host, trial).running)
     changed_early(host)
-    bootsets.drop(host.host, trial.candidate.boot_set.fingerprint, {})
+    boot_sets.drop(host.host, trial.candidate.boot_set.fingerprint, {})
     assert told in why(look(host, trial).running)
 
 

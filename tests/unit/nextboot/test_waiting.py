@@ -12,8 +12,8 @@ from tests.unit.nextboot.test_snapshot import (
     upgrade,
 )
 from tests.unit.workers.debian_host import NEW, NEXT_BOOT, debian
-from trialboot.core.fleet.armed import candidate_of
-from trialboot.core.fleet.board import Membership, Waiting
+from trialboot.core.gate.armed import candidate_of
+from trialboot.core.gate.board import Membership, Waiting
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.menu import INSTEAD_WORD, KNOWN_GOOD
 from trialboot.core.trial.values import Choice

@@ -13,7 +13,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from tests.unit.core.verify.samples import boot_set
 from tests.unit.report.test_metrics import AT, OUTLOOK, state
 from trialboot.core.facts import EntryId, ProgramSize, Unknown
-from trialboot.core.fleet.board import Asked, Candidate, Entry, Permission
+from trialboot.core.gate.board import Asked, Candidate, Entry, Permission
 from trialboot.core.packages.transaction import State, Transaction
 from trialboot.core.protection import Protection
 from trialboot.core.trial.values import Choice, Comparison, Condemned, Probation, Refused, Trial

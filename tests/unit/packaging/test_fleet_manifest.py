@@ -8,8 +8,8 @@ from typing import Any, Final
 
 import yaml
 
-from trialboot.cluster.board import NAME, NAMESPACE
-from trialboot.core.fleet.messages import MAX_BYTES, entry_key
+from trialboot.features.fleet.board_client import NAME, NAMESPACE
+from trialboot.features.fleet.rules.messages import MAX_BYTES, entry_key
 
 MANIFEST: Final = Path(__file__).parents[3] / "packaging/kubernetes/fleet.yaml"
 

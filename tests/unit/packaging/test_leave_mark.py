@@ -8,9 +8,9 @@ from tests.fakes.folder import folder_host, write
 from tests.unit.packaging.scripts import ROOT, SILENT, run
 from trialboot.core.facts import BootId
 from trialboot.core.loaders.menu import KNOWN_GOOD
-from trialboot.core.loaders.systemdboot import format_text
+from trialboot.core.loaders.systemd_boot import format_text
 from trialboot.core.trial.marks import Mark
-from trialboot.nextboot.bootmarks import MARKS, read_marks
+from trialboot.nextboot.boot_marks import MARKS, read_marks
 
 SCRIPT = ROOT / "packaging/boot/leave-mark"
 SELECTED = "sys/firmware/efi/efivars/LoaderEntrySelected-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"

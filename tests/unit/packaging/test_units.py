@@ -17,7 +17,7 @@ from tests.unit.report.test_state import AT, outlook
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.report import state as report
-from trialboot.report.statefile import write_state
+from trialboot.report.state_file import write_state
 from trialboot.workers.late_start import LONGEST_START
 from trialboot.writers import store
 

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import folder_host
-from trialboot.core.installation import CHECK_FOLDERS, PLACES
-from trialboot.writers import localfiles
+from trialboot.features.install import local_files
+from trialboot.features.install.rules.layout import CHECK_FOLDERS, PLACES
 
 if sys.version_info >= (3, 11):
     import tomllib
@@ -82,8 +82,8 @@ def by_wheel(tmp_path: Path) -> set[tuple[str, str]]:
     host = folder_host(tmp_path, run=lambda *_, **__: "5.3.0")
     return {
         (str(path.relative_to(ROOT)), target[1:])
-        for place in localfiles._places(host)
-        for path, target in localfiles._targets(host, ROOT, place)
+        for place in local_files._places(host)
+        for path, target in local_files._targets(host, ROOT, place)
     }
 
 

@@ -15,7 +15,7 @@ from tests.fakes.kernel_images import kernel_image, plain_image
 from tests.fakes.module_files import module, note
 from tests.fakes.netlink_messages import bpf_filter, device
 from tests.unit.core.formats.test_compressed import PACKED, cut
-from tests.unit.core.formats.test_rpmheader import KERNEL, header
+from tests.unit.core.formats.test_rpm_header import KERNEL, header
 from tests.unit.readers.cni.nodes import CILIUM
 from tests.unit.readers.cni.test_configuration import CALICO
 from tests.unit.readers.cni.test_logs import BOOT
@@ -24,29 +24,21 @@ from tests.unit.readers.equipment.test_devlink import kernel as kernel_of
 from tests.unit.readers.test_packages import RECORD, TEXT
 from tests.unit.readers.test_spool import WHOLE
 from trialboot.core.errors import HostError
-from trialboot.core.formats import elf, kernelimage, newc, pe
-from trialboot.core.formats.bpfobject import patched
-from trialboot.core.formats.iproute2object import parse_object
-from trialboot.core.formats.rpmheader import parse_header
-from trialboot.core.nextboot.kernelconfig import parse_options
-from trialboot.readers import (
-    ebpf,
-    evidence,
-    kernel,
-    modules,
-    network,
-    packages,
-    safeguards,
-    settings,
-    spool,
-)
+from trialboot.core.formats import elf, newc, pe
+from trialboot.core.formats import kernel_image as kernelimage
+from trialboot.core.formats.rpm_header import parse_header
+from trialboot.core.nextboot.kernel_config import parse_options
+from trialboot.features.doctor import safeguards
+from trialboot.features.load_test.rules.bpf_object import patched
+from trialboot.features.load_test.rules.iproute2_object import parse_object
+from trialboot.readers import ebpf, evidence, kernel, modules, network, packages, settings, spool
 from trialboot.readers.cni.configuration import parse_configuration
 from trialboot.readers.cni.containers import parse_container, parse_place
 from trialboot.readers.cni.logs import parse_refusals
 from trialboot.readers.equipment import devices, interfaces
 from trialboot.readers.equipment.devlink import read_devlink
 from trialboot.readers.network import routes
-from trialboot.readers.podnetworks import parse_service
+from trialboot.readers.pod_networks import parse_service
 
 Parse = Callable[[bytes], object]
 

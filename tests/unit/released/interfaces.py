@@ -26,42 +26,47 @@ from tests.unit.boot_hosts import protected
 from tests.unit.cli.test_commands import Shell
 from tests.unit.released import samples
 from tests.unit.report.test_state import outlook, state
-from trialboot.cli import rehearsal
 from trialboot.cli.commands import parser_of
-from trialboot.cli.doctorreport import json_of
 from trialboot.cli.standalone import OUTCOME_CODES
 from trialboot.cluster import node
 from trialboot.cluster.drain import PodsSeen
 from trialboot.config import Config
 from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
 from trialboot.core.facts import ApiServer, Unknown
-from trialboot.core.fleet.board import Asked, Gate, Membership, Rules, Waiting
-from trialboot.core.fleet.look import Looked
-from trialboot.core.fleet.messages import entry_key, entry_text
+from trialboot.core.gate.board import Asked, Gate, Membership, Rules, Waiting
 from trialboot.core.language import Word
-from trialboot.core.nextboot.rehearsal import Rehearsal
 from trialboot.core.nextboot.snapshot import BootedSet, StartedPrograms
 from trialboot.core.packages.change import Package
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.record import stored_keys, stored_name
-from trialboot.core.trial.absence import Absence
+from trialboot.core.trial.downtime import Absence
 from trialboot.core.trial.drill import Order
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.history import PastBoot
 from trialboot.core.trial.marks import Foretold
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.notification import Delivery, Known, NotifiedEvent, document_of
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.core.verify.contract import Amendments, Contract
-from trialboot.core.verify.loadtest import LoadTest, Manifest
-from trialboot.core.verify.operatorchecks import CheckLevel, judge_result
+from trialboot.core.verify.operator_checks import CheckLevel, judge_result
 from trialboot.core.verify.proof import Proof
 from trialboot.core.verify.unlearned import Unlearned
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Said
 from trialboot.daemon import bus, journal
-from trialboot.report.historyfile import HISTORY
+from trialboot.features.doctor.screen import json_of
+from trialboot.features.fleet.rules.messages import entry_key, entry_text
+from trialboot.features.fleet.rules.poll import Looked
+from trialboot.features.history.history_file import HISTORY
+from trialboot.features.history.rules.boots import PastBoot
+from trialboot.features.load_test.rules.result import LoadTest, Manifest
+from trialboot.features.notify.rules.notification import (
+    Delivery,
+    Known,
+    NotifiedEvent,
+    document_of,
+)
+from trialboot.features.rehearsal import command as rehearsal
+from trialboot.features.rehearsal.rules.result import Rehearsal
 from trialboot.report.metrics import render
 from trialboot.writers import store
 from trialboot.writers.store import Delivered, Trouble

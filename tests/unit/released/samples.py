@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from tests.unit.core.trial.incident import incident
-from tests.unit.report.test_fleetstate import ASKED, FAILED
+from tests.unit.report.test_fleet_state import ASKED, FAILED
 from tests.unit.report.test_state import (
     AT,
     GOOD,
@@ -19,17 +19,17 @@ from tests.unit.report.test_state import (
     state,
     trial,
 )
-from trialboot.core.bootset import Fingerprint
-from trialboot.core.doctor.diagnosis import Diagnosis
-from trialboot.core.doctor.examined import DoctorRow, Severity
+from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import BootId, EntryId, ProgramSize, Unknown
-from trialboot.core.nextboot.rehearsal import LostProgram, Rehearsal
 from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import Transaction
-from trialboot.core.trial.history import History
-from trialboot.core.trial.notification import Notification, NotifiedEvent
 from trialboot.core.trial.values import Drill, Drilled, Failure, Hold, Trial
 from trialboot.core.words import Level, Phase
+from trialboot.features.doctor.rules.diagnosis import Diagnosis
+from trialboot.features.doctor.rules.facts import DoctorRow, Severity
+from trialboot.features.history.rules.boots import History
+from trialboot.features.notify.rules.notification import Notification, NotifiedEvent
+from trialboot.features.rehearsal.rules.result import LostProgram, Rehearsal
 from trialboot.report.metrics import CHECKS
 from trialboot.writers.store import Delivered
 

@@ -13,13 +13,13 @@ from typing import Any, Final
 
 import pytest
 
-from tests.unit.core.fleet.samples import NEW, at, board, says
+from tests.unit.features.fleet.rules.samples import NEW, at, board, says
 from tests.vm.released import RELEASES
-from trialboot.core.fleet.board import Entry
-from trialboot.core.fleet.decision import ask
-from trialboot.core.fleet.messages import entry_text, parse_board
-from trialboot.core.fleet.own_entry import joined
+from trialboot.core.gate.board import Entry
 from trialboot.core.words import Answer, Said
+from trialboot.features.fleet.rules.decision import ask
+from trialboot.features.fleet.rules.messages import entry_text, parse_board
+from trialboot.features.fleet.rules.own_entry import joined
 
 _ASK: Final = """
 import json, sys

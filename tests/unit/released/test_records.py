@@ -14,24 +14,24 @@ from tests.fakes.folder import folder_host
 from tests.unit.released.lives import FOLDER, each, name_of
 from tests.vm.released import RELEASES
 from trialboot.core.facts import ApiServer, Package
-from trialboot.core.fleet.board import Asked, Membership, Waiting
-from trialboot.core.fleet.look import Looked
-from trialboot.core.nextboot.rehearsal import Rehearsal
+from trialboot.core.gate.board import Asked, Membership, Waiting
 from trialboot.core.nextboot.snapshot import BootedSet, StartedPrograms
 from trialboot.core.packages.transaction import Transaction
 from trialboot.core.record import plain
 from trialboot.core.trial.actions import Keep, PinKnownGood, Tell
 from trialboot.core.trial.drill import Order
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.history import PastBoot
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.notification import Delivery, Known
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision
 from trialboot.core.verify.contract import Contract
-from trialboot.core.verify.loadtest import LoadTest, Manifest
 from trialboot.core.verify.proof import Proof
 from trialboot.core.words import Phase
+from trialboot.features.fleet.rules.poll import Looked
+from trialboot.features.history.rules.boots import PastBoot
+from trialboot.features.load_test.rules.result import LoadTest, Manifest
+from trialboot.features.notify.rules.notification import Delivery, Known
+from trialboot.features.rehearsal.rules.result import Rehearsal
 from trialboot.writers import store
 
 RECORDS: Final = FOLDER / "0.1.0"

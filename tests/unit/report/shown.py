@@ -4,10 +4,10 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from trialboot.report.layout import Block, Style, render
-from trialboot.report.nextscreen import next_screen
+from trialboot.report.next_screen import next_screen
 from trialboot.report.progress import VerifyProgress
-from trialboot.report.statusscreen import status_screen
-from trialboot.report.whyscreen import why_screen
+from trialboot.report.status_screen import status_screen
+from trialboot.report.why_screen import why_screen
 
 
 def lines_of(blocks: Iterable[Block]) -> list[str]:

@@ -13,10 +13,10 @@ from tests.unit.report.test_state import AT, GOOD, WISH, change, outlook
 from tests.unit.report.test_state import state as known
 from trialboot import __version__
 from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.fleet import board
+from trialboot.core.gate import board
 from trialboot.core.packages.transaction import State, Transaction
 from trialboot.core.protection import Protection
-from trialboot.core.trial.bootend import Crashes, Ends
+from trialboot.core.trial.boot_end import Crashes, Ends
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Condemned, Refused, Trial
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict

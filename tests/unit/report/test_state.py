@@ -32,7 +32,7 @@ from trialboot.core.words import (
     shown,
 )
 from trialboot.host.door import Host
-from trialboot.report import screens, statefile
+from trialboot.report import screens, state_file
 from trialboot.report import state as report
 from trialboot.report.notice import notice_lines
 
@@ -251,8 +251,8 @@ def test_what_is_not_known_is_null_with_its_reason_beside_it() -> None:
 
 def test_a_written_state_is_read_back_by_everybody(tmp_path: Path) -> None:
     host = Host(root=tmp_path)
-    statefile.write_state(host, full_state())
-    assert statefile.read_state(host) == full_state()
+    state_file.write_state(host, full_state())
+    assert state_file.read_state(host) == full_state()
     assert (tmp_path / "run/trialboot/state.json").stat().st_mode & 0o777 == 0o644
 
 
@@ -276,7 +276,7 @@ def test_a_state_that_cannot_be_read_says_what_to_do(
     if content is not None:
         write(tmp_path, "/run/trialboot/state.json", content)
     with pytest.raises(HostError) as error:
-        statefile.read_state(Host(root=tmp_path))
+        state_file.read_state(Host(root=tmp_path))
     assert str(error.value).startswith("/run/trialboot/state.json")
     assert str(error.value).endswith(advice)
 

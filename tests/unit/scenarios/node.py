@@ -25,8 +25,8 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Decision, Policy, Trial
 from trialboot.workers import snapshot
 from trialboot.writers import store
-from trialboot.writers.vault import bootsets
-from trialboot.writers.vault.bootsets import Sources
+from trialboot.writers.vault import boot_sets
+from trialboot.writers.vault.boot_sets import Sources
 
 LONG_AGO: Final = 1_760_000_000
 """mtime of what the packages brought, Unix seconds: dpkg keeps that of the package."""
@@ -329,7 +329,7 @@ class Node(Debian):
             firmware="/lib/firmware",
             modules=f"/lib/modules/{release}",
         )
-        bootsets.keep(self.host, running.boot_set, sources)
+        boot_sets.keep(self.host, running.boot_set, sources)
         trial = Trial(known_good=running.boot_set, pinned=True, running=running)
         self.remember(trial)
         return trial

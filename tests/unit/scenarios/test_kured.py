@@ -12,16 +12,16 @@ from tests.fakes import kured, module_files
 from tests.unit.scenarios.node import NEW
 from tests.unit.scenarios.test_scenarios import armed_for_a_trial, rolled_back_and_still_wanted
 from tests.unit.workers.debian_host import NEXT_BOOT
-from trialboot.cli import statenow
+from trialboot.cli import state_now
 from trialboot.core.facts import BootId
-from trialboot.core.fleet.board import Membership
+from trialboot.core.gate.board import Membership
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.trial.events import Booted
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.values import Policy
 from trialboot.core.words import Phase
-from trialboot.report import statefile
+from trialboot.report import state_file
 from trialboot.writers import store
 
 ROOT = Path(__file__).parents[3]
@@ -74,8 +74,8 @@ def play(sentinel, node, reboot):
     lay_program(programs, "trialboot", ON_FILES.replace("NODE", str(node.root)), sys.executable)
     rebooted = []
     for period in range(PERIODS):
-        state = statenow.read_state_now(node.host)
-        statefile.write_state(node.host, state)
+        state = state_now.read_state_now(node.host)
+        state_file.write_state(node.host, state)
         (node.root / "answer.json").write_text(json.dumps(state))
         if run(sentinel, programs) == 0:
             rebooted.append(period)

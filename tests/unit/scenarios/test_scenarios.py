@@ -45,15 +45,15 @@ from tests.unit.scenarios.node import (
 )
 from tests.unit.workers.debian_host import ARGUMENTS, NEXT_BOOT, menu_of
 from trialboot.cli import commands as cli
-from trialboot.cli import statenow
+from trialboot.cli import state_now
 from trialboot.core.loaders.efi import format_number, format_option, format_order
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.menu import BOOT_WORD, KNOWN_GOOD
-from trialboot.core.loaders.systemdboot import LOADER_VENDOR
+from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
 from trialboot.core.trial.values import Choice, Condemned, Trial
 from trialboot.core.words import Phase
 from trialboot.readers.equipment.devlink import read_devlink
-from trialboot.report import statefile
+from trialboot.report import state_file
 
 HERE: Final = Path(__file__).parent
 TOP: Final = f"gnulinux-simple-{UUID}"
@@ -770,8 +770,8 @@ def test_a_node_that_went_back_is_not_rebooted_for_what_is_held_back(tmp_path: P
 
 def asks_for_a_reboot(host: Node) -> bool:
     """Play the recipe for kured of our own manual."""
-    state = statenow.read_state_now(host.host)
-    statefile.write_state(host.host, state)
+    state = state_now.read_state_now(host.host)
+    state_file.write_state(host.host, state)
     there = replace(host.host, call=lambda *_, **__: json.dumps(state))
     changes = cli.main(["next", "--exit-code"], there) == 1
     return changes and cli.main(["may-reboot"], there) == 0

@@ -19,11 +19,8 @@ from tests.unit.scenarios.node import NEW, OLD, Node, furnish
 from trialboot.config import read_config
 from trialboot.core.errors import ConfigError, HostError, TrialbootError, VaultError
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.fleet.armed import armed, candidate_of, why_no_permission
-from trialboot.core.fleet.board import Asked, Board, Entry, Membership, Rules
-from trialboot.core.fleet.decision import concerns
-from trialboot.core.fleet.look import find
-from trialboot.core.fleet.own_entry import ThisNode
+from trialboot.core.gate.armed import armed, candidate_of, why_no_permission
+from trialboot.core.gate.board import Asked, Board, Entry, Membership, Rules
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.packages.transaction import Journal
 from trialboot.core.trial.actions import Action, Keep, Repair
@@ -37,13 +34,16 @@ from trialboot.core.verify.judging import Sample
 from trialboot.core.verify.verdict import Check, Verdict
 from trialboot.core.words import Said
 from trialboot.daemon import performing
-from trialboot.daemon.history import Historian
-from trialboot.daemon.packageruns import PackageRuns
+from trialboot.daemon.package_runs import PackageRuns
 from trialboot.daemon.requests import event_of
+from trialboot.features.fleet.rules.decision import concerns
+from trialboot.features.fleet.rules.own_entry import ThisNode
+from trialboot.features.fleet.rules.poll import find
+from trialboot.features.history.history_file import read_last_sound_start
+from trialboot.features.history.recorder import Historian
 from trialboot.host.door import Host
-from trialboot.nextboot.bootends import UPTIMES, record_ends
-from trialboot.report import statefile
-from trialboot.report.historyfile import read_last_sound_start
+from trialboot.nextboot.boot_ends import UPTIMES, record_ends
+from trialboot.report import state_file
 from trialboot.report.state import View, state_of
 from trialboot.verify.verification import Pending
 from trialboot.workers import pin, snapshot, take_turn, verify
@@ -367,9 +367,9 @@ class Life(Node):
     def publish(self) -> None:
         """Write the state file, the login message and the notice of a package run."""
         state = self.state()
-        statefile.write_state(self.host, state)
+        state_file.write_state(self.host, state)
         if state["next"]:
-            statefile.write_notice(self.host, state)
+            state_file.write_notice(self.host, state)
 
     def state(self) -> dict[str, Any]:
         """Give the state as the daemon has it."""

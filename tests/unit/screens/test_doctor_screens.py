@@ -6,15 +6,23 @@ from typing import Any, Final
 
 import pytest
 
-from tests.unit.core.doctor.hosts import BARE, DOGS, GOOD, LOOPBACK, SAFETY_FACTS, WELL, kernels
+from tests.unit.features.doctor.rules.hosts import (
+    BARE,
+    DOGS,
+    GOOD,
+    LOOPBACK,
+    SAFETY_FACTS,
+    WELL,
+    kernels,
+)
 from tests.unit.recorded import compare
-from trialboot.cli.doctorreport import doctor_screen
-from trialboot.core.doctor.diagnosis import diagnose
-from trialboot.core.doctor.examined import Examined, SeenBoard, Severity
-from trialboot.core.doctor.safety import against_environment_block, protection
 from trialboot.core.facts import Keepers, Unknown
 from trialboot.core.loaders.menu import GRUB_BLS, SAVED
+from trialboot.core.safety import against_environment_block, protection
 from trialboot.core.words import Level
+from trialboot.features.doctor.rules.diagnosis import diagnose
+from trialboot.features.doctor.rules.facts import Examined, SeenBoard, Severity
+from trialboot.features.doctor.screen import doctor_screen
 from trialboot.report.layout import Style, render
 
 DEBIAN: Final = "6.1.0-56-amd64"

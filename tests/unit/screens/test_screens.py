@@ -33,16 +33,18 @@ from tests.unit.screens.verdicts import (
     with_an_old_library,
     with_cilium,
 )
-from trialboot.cli import arming, configuration, fleet, history, may_reboot, standalone  # noqa: F401  nobody may not load them
+from trialboot.cli import arming, configuration, may_reboot, standalone  # noqa: F401  nobody may not load them
 from trialboot.cli import commands as cli
 from trialboot.cli.terminal import print_screen
-from trialboot.cli.verdictreport import verdict_screen
+from trialboot.cli.verdict_report import verdict_screen
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.trial.events import Held, Recalled, Retried
 from trialboot.core.trial.values import MAX_MOMENTS
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import SAME_FAULT, Outcome, Phase, Said
-from trialboot.report import whyscreen  # noqa: F401  nobody may not load it
+from trialboot.features.fleet import command as fleet  # noqa: F401  nobody may not load them
+from trialboot.features.history import command as history  # noqa: F401  nobody may not load them
+from trialboot.report import why_screen  # noqa: F401  nobody may not load it
 from trialboot.writers import store
 
 HERE: Final = Path(__file__).parent

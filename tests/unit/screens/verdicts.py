@@ -13,10 +13,17 @@ from trialboot.core.facts import BootId, Unknown
 from trialboot.core.verify.contract import CniPromise
 from trialboot.core.verify.facts import Agent, Cni, Gateway, Network, Observation
 from trialboot.core.verify.judging import with_true_answers
-from trialboot.core.verify.loadtest import Accepted, KeptObject, LoadTest, Manifest, Tried
 from trialboot.core.verify.verdict import Verdict
+from trialboot.features.load_test import load_test
+from trialboot.features.load_test.rules.result import (
+    Accepted,
+    KeptObject,
+    LoadTest,
+    Manifest,
+    Tried,
+)
 from trialboot.host.door import Host
-from trialboot.verify import loadtest, verification
+from trialboot.verify import verification
 from trialboot.writers import store
 
 BOOT: Final = BootId("0b5ff85b-2a12-4b58-8a6e-5f2f8a5d1c11")
@@ -85,13 +92,13 @@ def _keep_objects(host: Host, tried: int) -> None:
     manifest = Manifest(
         boot=BootId("before"), release="6.1", version="", seen="these", objects=kept
     )
-    store.save(host, loadtest.MANIFEST, manifest)
+    store.save(host, load_test.MANIFEST, manifest)
     found = (
         Tried(name=name, digest=name, result=result)
         for name, result in zip(names, results, strict=True)
     )
     test = LoadTest(boot=BOOT, release="6.12", objects=tuple(found))
-    store.save(host, loadtest.RESULT, test)
+    store.save(host, load_test.RESULT, test)
 
 
 SOUND: Final = verdict_of(HEALTHY, furnish=with_cilium)

@@ -9,7 +9,7 @@ import pytest
 from trialboot.config import Config, Prove
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.pingplan import PingOrder
+from trialboot.core.verify.ping_plan import PingOrder
 from trialboot.core.verify.proof import Proof, Reach, proof_check
 from trialboot.core.verify.verdict import CheckAnswer
 from trialboot.host.door import Host

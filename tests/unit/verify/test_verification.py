@@ -24,11 +24,15 @@ from trialboot.core.facts import ApiServer, BootId, Unknown
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.values import Decision, Trial
-from trialboot.core.verify.checkname import CheckName
+from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.contract import Amendments, Contract
 from trialboot.core.verify.facts import Agent, Cni, Network, Observation, Sysctl
 from trialboot.core.verify.judging import Patience
-from trialboot.core.verify.loadtest import (
+from trialboot.core.verify.unlearned import Unlearned
+from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
+from trialboot.core.words import Outcome, Phase
+from trialboot.features.load_test import load_test
+from trialboot.features.load_test.rules.result import (
     Accepted,
     KeptObject,
     LoadTest,
@@ -36,15 +40,12 @@ from trialboot.core.verify.loadtest import (
     RefusedProgram,
     Tried,
 )
-from trialboot.core.verify.unlearned import Unlearned
-from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
-from trialboot.core.words import Outcome, Phase
 from trialboot.host import record_repair
 from trialboot.host.door import Host
 from trialboot.host.programs import Ran
-from trialboot.verify import learned as learning
-from trialboot.verify import loadtest, verification
-from trialboot.verify.slowchecks import SlowChecks
+from trialboot.verify import contract_store as learning
+from trialboot.verify import verification
+from trialboot.verify.slow_checks import SlowChecks
 from trialboot.workers import verify
 from trialboot.writers import store
 
@@ -709,8 +710,8 @@ def test_a_worse_verdict_says_which_programs_the_kernel_has_refused(
         )  # fmt: skip
         tried = Tried(name="bpf.o", digest="d", result=no)
         found = LoadTest(boot=host.boot_id(), release="6.12", objects=(tried,))
-        store.save(host, loadtest.MANIFEST, manifest)
-        store.save(host, loadtest.RESULT, found)
+        store.save(host, load_test.MANIFEST, manifest)
+        store.save(host, load_test.RESULT, found)
         return watched.judge().verdict
 
     verdict = watching(tmp_path, flow)

@@ -6,9 +6,9 @@ from pathlib import Path
 
 from tests.fakes.kernel_images import kernel_image
 from tests.unit.loaders.host_folder import OLD, SIMPLE, Node, make_node
-from trialboot.core.bootset import BootSet
+from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import EntryId
-from trialboot.core.fleet.board import Asked, Membership, Permission, Waiting
+from trialboot.core.gate.board import Asked, Membership, Permission, Waiting
 from trialboot.core.loaders.menu import KNOWN_GOOD, Resolved, next_entry
 from trialboot.core.trial.actions import Action, BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.values import Choice, Decision, Trial

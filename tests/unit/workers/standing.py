@@ -3,9 +3,9 @@
 from pathlib import Path
 
 from tests.unit.loaders.host_folder import OLD, SIMPLE, Node, make_node
-from trialboot.core.bootset import BootSet
+from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import EntryId
-from trialboot.core.filetree import tree_identity
+from trialboot.core.file_tree import tree_identity
 from trialboot.core.loaders.menu import Menu, Resolved, wanted_entry
 from trialboot.core.trial.actions import BootOnce, Keep, PinKnownGood
 from trialboot.core.trial.values import Choice, Decision, Trial

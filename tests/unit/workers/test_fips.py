@@ -12,11 +12,11 @@ from tests.fakes.folder import write
 from tests.unit.boot_hosts import FEDORA_OLD
 from tests.unit.loaders.machines import Machine, fedora, systemd_boot
 from trialboot.core.errors import LoaderError, VaultError
-from trialboot.core.filetree import tree_identity
+from trialboot.core.file_tree import tree_identity
 from trialboot.core.trial.actions import Repair
 from trialboot.host.hashes import MODULE_ENDINGS, read_tree
 from trialboot.workers import pin
-from trialboot.writers.vault import bootsets, parts
+from trialboot.writers.vault import boot_sets, parts
 
 BESIDE = f"/boot/.vmlinuz-{FEDORA_OLD}.hmac"
 MODULES = f"/lib/modules/{FEDORA_OLD}"
@@ -79,7 +79,7 @@ def test_no_hmac_is_kept_where_none_is_checked(
 ) -> None:
     machine = with_fips(machine, *files, word=word)
     machine.pin()
-    bootsets.verify(machine.host, machine.boot_set.fingerprint)
+    boot_sets.verify(machine.host, machine.boot_set.fingerprint)
     assert not kept_hmac(machine).exists()
 
 
@@ -95,7 +95,7 @@ def test_boot_set_with_a_broken_hmac_is_not_kept(machine: Machine, text: str) ->
     write(machine.host.root, BESIDE, text)
     with pytest.raises(VaultError, match="would halt in FIPS mode"):
         with_fips(machine).pin()
-    assert bootsets.kept(machine.host) == ()
+    assert boot_sets.kept(machine.host) == ()
 
 
 def test_changed_hmac_is_damage_and_is_repaired_without_the_package(machine: Machine) -> None:
@@ -105,7 +105,7 @@ def test_changed_hmac_is_damage_and_is_repaired_without_the_package(machine: Mac
     for path in (BESIDE, IN_TREE, machine.sources.kernel):
         machine.host.path(path).unlink()
     with pytest.raises(VaultError, match=r"\.vmlinuz\.hmac"):
-        bootsets.verify(machine.host, machine.boot_set.fingerprint)
+        boot_sets.verify(machine.host, machine.boot_set.fingerprint)
     repair(machine)
     assert initrd_accepts(machine)
 
@@ -128,7 +128,7 @@ def test_known_good_of_an_earlier_release_gets_its_hmac(machine: Machine) -> Non
     del values["hmac"]
     manifest.write_text(json.dumps(values))
     with pytest.raises(VaultError, match="would halt in FIPS mode"):
-        bootsets.verify(machine.host, machine.boot_set.fingerprint)
+        boot_sets.verify(machine.host, machine.boot_set.fingerprint)
     repair(machine)
     assert initrd_accepts(machine)
 

@@ -18,8 +18,8 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision
 from trialboot.core.words import Phase
 from trialboot.loaders.one_shots.efi_variable import set_variable
-from trialboot.nextboot.bootmarks import MARKS, read_foretold
-from trialboot.nextboot.wayback import boot_partitions, lost_partition
+from trialboot.nextboot.boot_marks import MARKS, read_foretold
+from trialboot.nextboot.way_back import boot_partitions, lost_partition
 from trialboot.workers import snapshot, standstill, take_turn
 from trialboot.writers import store
 from trialboot.writers.vault import parts

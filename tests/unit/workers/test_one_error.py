@@ -14,7 +14,7 @@ from tests.unit.loaders import machines, test_every_carrier
 from tests.unit.loaders.host_folder import failing_once
 from tests.unit.workers.fleet_host import GO, RELEASES, WAIT
 from trialboot.core.errors import HostError, TrialbootError
-from trialboot.core.fleet.board import Asked, Membership
+from trialboot.core.gate.board import Asked, Membership
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.trial import actions as act
 from trialboot.core.trial.values import Choice, Decision, Trial
@@ -22,7 +22,7 @@ from trialboot.core.words import Phase
 from trialboot.nextboot.detail import HashedFiles, read_boot_set
 from trialboot.workers import pin, take_turn, uninstall
 from trialboot.writers import store
-from trialboot.writers.vault import bootsets
+from trialboot.writers.vault import boot_sets
 
 NEW = "the candidate"
 KEPT = [
@@ -175,6 +175,6 @@ def after_all(node, job, end, own):
         yield f"boots {node.boots()} at last"
     node.do("disarm")
     for each in (node.good, node.new):
-        bootsets.drop(node.host, each.boot_set.fingerprint)
+        boot_sets.drop(node.host, each.boot_set.fingerprint)
     now = node.files()
     yield from (f"{path} is another" for path in {*now, *own} if now.get(path) != own.get(path))

@@ -31,13 +31,13 @@ from tests.unit.loaders.host_folder import (
 )
 from tests.unit.workers.fleet_host import armed_node
 from tests.unit.workers.standing import menu_of, older_and_own
-from trialboot.core.bootset import BootSet, initrd_identity
+from trialboot.core.boot_set import BootSet, initrd_identity
 from trialboot.core.errors import LoaderError, StoreError, VaultError, VaultRoomError
 from trialboot.core.facts import BootId, EntryId
-from trialboot.core.filetree import tree_identity
-from trialboot.core.fleet.board import Waiting
+from trialboot.core.file_tree import tree_identity
+from trialboot.core.gate.board import Waiting
 from trialboot.core.loaders.grub import format_environment
-from trialboot.core.loaders.keptboot import KeptBoot
+from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, Resolved, next_entry
 from trialboot.core.protection import Protection
 from trialboot.core.trial.actions import (
@@ -63,8 +63,8 @@ from trialboot.loaders.menu_files import host_path
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.loaders.systemd_boot import SystemdBoot
 from trialboot.workers import pin, uninstall
-from trialboot.writers import contentcache, store
-from trialboot.writers.vault import bootsets, layout, ownfiles, parts
+from trialboot.writers import hash_cache, store
+from trialboot.writers.vault import boot_sets, layout, own_files, parts
 
 
 @dataclass
@@ -118,8 +118,8 @@ def test_keeping_puts_an_entrys_files_into_the_vault_and_needs_the_entry_no_more
     wanted = keep(node)
     for _ in range(2):
         assert perform(node, wanted) == []
-        assert bootsets.kept(node.host) == (wanted.boot_set.fingerprint,)
-        bootsets.verify(node.host, wanted.boot_set.fingerprint)
+        assert boot_sets.kept(node.host) == (wanted.boot_set.fingerprint,)
+        boot_sets.verify(node.host, wanted.boot_set.fingerprint)
         (node.root / "boot/grub/grub.cfg").unlink(missing_ok=True)
 
 
@@ -137,7 +137,7 @@ def test_files_that_are_no_longer_the_boot_set_are_not_kept(node: Node) -> None:
     node.write("/boot/initrd.img-6.1.0-56-amd64", "rebuilt")
     with pytest.raises(VaultError, match=r"initrd\.img is not what the boot set"):
         perform(node, wanted)
-    assert bootsets.kept(node.host) == ()
+    assert boot_sets.kept(node.host) == ()
 
 
 def test_an_entry_that_is_gone_is_named(node: Node) -> None:
@@ -235,7 +235,7 @@ def test_where_room_lacks_the_generation_before_goes_first(
     wanted = node.boot_set(NEW)
     disk = full_disk(node, monkeypatch, older.fingerprint)
     perform(node, Keep(wanted, EntryId(SIMPLE)))
-    assert bootsets.kept(node.host) == (wanted.fingerprint,)
+    assert boot_sets.kept(node.host) == (wanted.fingerprint,)
     assert disk.asked > 1
     assert capsys.readouterr().err == (
         "the vault needs 1 MiB, /boot has 0 MiB free: remove old kernels, or what else fills its "
@@ -256,8 +256,8 @@ def test_the_known_good_never_goes_for_room_and_nothing_is_kept_by_half(
     ) as full:
         pin.perform(node.host, Grub(node.host), Keep(node.boot_set(NEW), EntryId(SIMPLE)), {})
     assert (full.value.place, full.value.lacks) == ("/boot/trialboot", 1 << 20)
-    assert bootsets.kept(node.host) == (good.fingerprint,)
-    bootsets.verify(node.host, good.fingerprint)
+    assert boot_sets.kept(node.host) == (good.fingerprint,)
+    boot_sets.verify(node.host, good.fingerprint)
     assert not list(node.root.rglob(".*.draft"))
 
 
@@ -440,13 +440,13 @@ def test_damaged_files_of_the_known_good_are_kept_anew_from_the_hosts(
     perform(node, wanted)
     damage(node.root / name.format(fingerprint))
     with pytest.raises(VaultError):
-        bootsets.verify(node.host, fingerprint)
+        boot_sets.verify(node.host, fingerprint)
     for _ in range(2):
         assert perform(node, Repair(wanted.boot_set)) == [
             ("install", parts.boot_files(node.host, fingerprint)),
             ("make_default", KNOWN_GOOD),
         ]
-        bootsets.verify(node.host, fingerprint)
+        boot_sets.verify(node.host, fingerprint)
     assert (node.root / layout.modules_of(wanted.boot_set).lstrip("/") / "kernel/toy.ko").exists()
     assert not list(node.root.rglob(".*.draft"))
 
@@ -496,7 +496,7 @@ def test_that_modules_were_put_back_stays_known_of_a_boot_set_that_is_kept_anew(
     (node.root / "boot/trialboot" / wanted.boot_set.fingerprint / "vmlinuz").unlink()
     perform(node, Repair(wanted.boot_set))
     (node.root / f"boot/vmlinuz-{OLD_RELEASE}").unlink()
-    bootsets.drop(node.host, wanted.boot_set.fingerprint)
+    boot_sets.drop(node.host, wanted.boot_set.fingerprint)
     assert not (node.root / TREE).exists()
 
 
@@ -508,7 +508,7 @@ def test_repairing_gives_up_the_generation_before_where_room_lacks(
     (node.root / "boot/trialboot" / wanted.boot_set.fingerprint / "vmlinuz").unlink()
     full_disk(node, monkeypatch, older.fingerprint)
     perform(node, Repair(wanted.boot_set))
-    assert bootsets.kept(node.host) == (wanted.boot_set.fingerprint,)
+    assert boot_sets.kept(node.host) == (wanted.boot_set.fingerprint,)
 
 
 def test_where_no_room_can_be_made_what_is_damaged_stays_as_it_is(
@@ -638,15 +638,15 @@ def test_where_room_is_short_the_known_goods_initrd_is_the_first_to_be_a_copy(
     trial = Trial(known_good=second, previous=first)
     store.save_decision(node.host, Decision(trial=trial, todo=(ForgetOnce(),)))
     pin.work(node.host)
-    assert ownfiles.shared_initrds(node.host, second.fingerprint) == ()
-    assert len(ownfiles.shared_initrds(node.host, first.fingerprint)) == 1
+    assert own_files.shared_initrds(node.host, second.fingerprint) == ()
+    assert len(own_files.shared_initrds(node.host, first.fingerprint)) == 1
 
 
 def test_what_is_given_up_leaves_the_vault_unless_the_menu_boots_it(node: Node) -> None:
     good, other = pinned(node), Keep(node.boot_set(NEW), EntryId(SIMPLE))
     perform(node, other)
     perform(node, GiveUp(good), GiveUp(other.boot_set), GiveUp(other.boot_set))
-    assert bootsets.kept(node.host) == (good.fingerprint,)
+    assert boot_sets.kept(node.host) == (good.fingerprint,)
     assert reached(node) == KNOWN_GOOD
 
 
@@ -656,8 +656,8 @@ def test_an_argument_that_is_no_utf_8_keeps_no_boot_set_in_the_vault(node: Node)
     perform(node, other)
     script = node.root / "boot/trialboot/known-good.sh"
     script.write_bytes(script.read_bytes().replace(b"quiet", b"place=B\\\xfcro"))
-    bootsets.drop(node.host, other.boot_set.fingerprint)
-    assert bootsets.kept(node.host) == (node.boot_set().fingerprint,)
+    boot_sets.drop(node.host, other.boot_set.fingerprint)
+    assert boot_sets.kept(node.host) == (node.boot_set().fingerprint,)
 
 
 def lose_kernel(node: Node, good: BootSet) -> None:
@@ -692,7 +692,7 @@ def test_a_default_whose_kernel_is_lost_for_good_is_given_back_to_the_host(node:
     node.write(f"/{TREE}/modules.dep", "")
     pin.work(node.host)
     assert reached(node) == KNOWN_GOOD
-    bootsets.verify(node.host, good.fingerprint)
+    boot_sets.verify(node.host, good.fingerprint)
 
 
 @pytest.mark.parametrize("drill", [None, Drill(failure=Failure.PANIC, at="t", boot=BootId("b"))])
@@ -777,7 +777,7 @@ def test_the_worker_takes_all_kept_initrds_off_the_files_of_a_new_dracut(node: N
     node.write("/usr/sbin/dracut", "")
     pin.work(node.host)
     host_file.write_text("what dracut wrote in place")
-    bootsets.verify(node.host, wanted.boot_set.fingerprint)
+    boot_sets.verify(node.host, wanted.boot_set.fingerprint)
     kept.unlink()
     kept.hardlink_to(host_file)
     pin.work(node.host)  # damaged by now: left alone
@@ -892,12 +892,12 @@ def test_the_worker_stops_at_the_first_action_that_is_not_its_own(node: Node) ->
 
 def test_the_worker_forgets_the_sets_that_nobody_needs(node: Node) -> None:
     old = keep(node)
-    bootsets.keep(node.host, old.boot_set, node.sources())
+    boot_sets.keep(node.host, old.boot_set, node.sources())
     good, candidate, stranger = (
         replace(node.boot_set("6.12.117-amd64"), modules=name) for name in ("g", "c", "s")
     )
     for boot_set in (good, candidate, stranger):
-        bootsets.keep(node.host, boot_set, node.sources("6.12.117-amd64"))
+        boot_sets.keep(node.host, boot_set, node.sources("6.12.117-amd64"))
     trial = Trial(
         known_good=good,
         previous=old.boot_set,
@@ -906,7 +906,7 @@ def test_the_worker_forgets_the_sets_that_nobody_needs(node: Node) -> None:
     store.save_decision(node.host, Decision(trial=trial, todo=(ForgetOnce(),)))
     pin.work(node.host)
     needed = {boot_set.fingerprint for boot_set in (good, old.boot_set, candidate)}
-    assert set(bootsets.kept(node.host)) == needed
+    assert set(boot_sets.kept(node.host)) == needed
 
 
 def test_the_worker_leaves_the_record_to_the_daemon(node: Node) -> None:
@@ -923,13 +923,13 @@ def test_the_worker_leaves_the_record_to_the_daemon(node: Node) -> None:
 def test_without_a_record_nothing_is_tidied_away(node: Node, record: str | None, why: str) -> None:
     """It may be of a version that this worker does not know: the daemon still runs the other."""
     work(node, keep(node))
-    kept, place = bootsets.kept(node.host), node.root / "var/lib/trialboot/decision.json"
+    kept, place = boot_sets.kept(node.host), node.root / "var/lib/trialboot/decision.json"
     place.unlink()
     if record is not None:
         place.write_text(record)
     with pytest.raises(StoreError, match=why):
         pin.work(node.host)
-    assert bootsets.kept(node.host) == kept
+    assert boot_sets.kept(node.host) == kept
     assert place.exists() is (record is not None)
 
 
@@ -946,18 +946,18 @@ def test_what_was_hashed_stays_known_over_a_run(node: Node) -> None:
     wanted = keep_with_modules(node)
     before: dict[str, str] = {}
     read_tree(node.root / TREE, cache=before, endings=MODULE_ENDINGS)
-    contentcache.save(node.host, before)
+    hash_cache.save(node.host, before)
     work(node, wanted)
     after: dict[str, str] = {}
     read_tree(node.root / TREE, cache=after, endings=MODULE_ENDINGS)
     assert before != after
-    assert after.items() <= contentcache.load(node.host).items()
+    assert after.items() <= hash_cache.load(node.host).items()
 
 
 def test_a_cache_that_cannot_be_written_is_no_failure(node: Node) -> None:
     (node.root / "var/lib/trialboot/content-cache.json/x").mkdir(parents=True)
     work(node, keep(node))
-    assert bootsets.kept(node.host) == (node.boot_set().fingerprint,)
+    assert boot_sets.kept(node.host) == (node.boot_set().fingerprint,)
 
 
 def test_removing_the_package_gives_autoremove_back_even_where_the_loader_refuses(
@@ -1097,12 +1097,12 @@ def test_all_initrds_of_an_entry_are_kept_and_booted_in_their_order(node: Node) 
     ]
     for path, file in zip(kept.initrds, files, strict=False):
         assert node.host.path(path).samefile(file)
-    bootsets.verify(node.host, boot_set.fingerprint)
+    boot_sets.verify(node.host, boot_set.fingerprint)
     node.host.path(kept.initrds[0]).unlink()
     perform(node, Keep(boot_set, EntryId(OLD)))
     node.host.path(kept.initrds[1]).unlink()
     with pytest.raises(VaultError, match="install its kernel's package again"):  # the modules
         perform(node, Repair(boot_set))
-    bootsets.verify(node.host, boot_set.fingerprint)
+    boot_sets.verify(node.host, boot_set.fingerprint)
     Grub(node.host).install(kept)
     assert Grub(node.host).state().known_good == boot_set.fingerprint

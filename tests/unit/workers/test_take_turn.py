@@ -9,7 +9,7 @@ from tests.unit.workers.fleet_host import GO, WAIT, armed_node
 from tests.unit.workers.standing import stand
 from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import BootId, EntryId
-from trialboot.core.fleet.board import Candidate, Claim, Membership, Waiting
+from trialboot.core.gate.board import Candidate, Claim, Membership, Waiting
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.timestamp import NEVER
 from trialboot.core.trial.actions import BootOnce
@@ -18,7 +18,7 @@ from trialboot.core.trial.values import Decision, Hold
 from trialboot.core.words import Phase
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
-from trialboot.nextboot.bootmarks import FORETOLD, MARKS, foretell, read_foretold
+from trialboot.nextboot.boot_marks import FORETOLD, MARKS, foretell, read_foretold
 from trialboot.nextboot.waiting import is_waiting
 from trialboot.workers import take_turn
 from trialboot.writers import store

@@ -18,13 +18,13 @@ from trialboot.core.facts import BootId, Unknown
 from trialboot.core.nextboot.snapshot import Snapshot
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.verify.loadtest import LoadTest, Manifest
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
-from trialboot.report import statefile
-from trialboot.verify import loadtest
+from trialboot.features.load_test.load_test import MANIFEST, RESULT
+from trialboot.features.load_test.rules.result import LoadTest, Manifest
+from trialboot.report import state_file
 from trialboot.workers import boot_check, keep_objects, load_test, node, render, snapshot
-from trialboot.writers import contentcache, store
+from trialboot.writers import hash_cache, store
 
 AT = "2026-01-01T00:00:00Z"
 
@@ -102,7 +102,7 @@ def test_what_a_stopped_snapshot_worker_has_hashed_is_not_hashed_again(tmp_path:
         worker.terminate()
         os.close(writer)  # a signal that comes just before a read does not interrupt it
         assert worker.wait(timeout=60) == 1
-    assert contentcache.load(machine.host)
+    assert hash_cache.load(machine.host)
     assert store.load(machine.host, store.OUTLOOK, Outlook) is None
 
 
@@ -111,7 +111,7 @@ def test_what_a_stopped_snapshot_worker_has_hashed_is_not_hashed_again(tmp_path:
 
 def test_the_render_worker_leaves_a_page_that_everybody_may_read(tmp_path: Path) -> None:
     host = debian(tmp_path).host
-    statefile.write_state(host, state(trial(Phase.STEADY)))
+    state_file.write_state(host, state(trial(Phase.STEADY)))
     render.work(host)
     page = tmp_path / "run/trialboot/metrics.prom"
     assert 'trialboot_phase{phase="steady"} 1.0' in page.read_text()
@@ -226,7 +226,7 @@ def test_on_a_sound_boot_the_manifest_is_left_also_where_nothing_is_there(tmp_pa
     judge(made, Outcome.SOUND)
     host = made.host
     keep_objects.work(host)
-    found = store.load(host, loadtest.MANIFEST, Manifest)
+    found = store.load(host, MANIFEST, Manifest)
     assert isinstance(found, Manifest)
     assert (found.release, found.objects) == (OLD, ())
     assert (tmp_path / "var/lib/trialboot/objects.json").stat().st_mode & 0o777 == 0o600
@@ -237,7 +237,7 @@ def test_a_boot_that_is_not_sound_teaches_nothing(tmp_path: Path, outcome: Outco
     host = debian(tmp_path)
     judge(host, outcome)
     keep_objects.work(host.host)
-    assert store.load(host.host, loadtest.MANIFEST, Manifest) is None
+    assert store.load(host.host, MANIFEST, Manifest) is None
 
 
 def test_neither_does_a_boot_without_a_verdict(tmp_path: Path) -> None:
@@ -245,13 +245,13 @@ def test_neither_does_a_boot_without_a_verdict(tmp_path: Path) -> None:
     keep_objects.work(host.host)
     judge(host, Outcome.SOUND, "another boot")
     keep_objects.work(host.host)
-    assert store.load(host.host, loadtest.MANIFEST, Manifest) is None
+    assert store.load(host.host, MANIFEST, Manifest) is None
 
 
 def test_the_load_test_leaves_a_record_that_everybody_may_read(tmp_path: Path) -> None:
     host = debian(tmp_path).host
     load_test.work(host)
-    found = store.load(host, loadtest.RESULT, LoadTest)
+    found = store.load(host, RESULT, LoadTest)
     assert isinstance(found, LoadTest)
     assert (found.boot, found.release) == (BOOT, OLD)
     assert found.not_needed == "no compiled programs of a CNI are kept"

@@ -1,17 +1,6 @@
-"""Gives each test of a writer the host that it asks for."""
+"""Gives the tests of writers an empty host, and one with GRUB."""
 
-from pathlib import Path
-
-import pytest
-
-from tests.fakes.folder import folder_host
 from tests.unit.loaders.host_folder import node
-from trialboot.host.door import Host
+from tests.unit.writers.fixtures import host
 
-__all__ = ["node"]
-
-
-@pytest.fixture
-def host(tmp_path: Path) -> Host:
-    """Return a host without a file, whose clock stands at noon."""
-    return folder_host(tmp_path)
+__all__ = ["host", "node"]

@@ -16,10 +16,10 @@ from hypothesis import strategies as st
 from tests.fakes.folder import folder_host
 from tests.unit.core.verify.samples import boot_set
 from tests.unit.loaders.host_folder import refused_below
-from trialboot.core.bootset import Fingerprint
+from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.fleet.board import Candidate, Claim, Membership, Waiting
+from trialboot.core.gate.board import Candidate, Claim, Membership, Waiting
 from trialboot.core.trial.actions import ForgetOnce, Keep, Reboot, Tell
 from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.machine import step

@@ -21,18 +21,26 @@ from tests.unit.loaders.host_folder import (
     never_listed,
     power_for,
 )
-from trialboot.core.bootset import BootSet, Fingerprint, initrd_identity
-from trialboot.core.commandline import plain_command_line
+from trialboot.core.boot_set import BootSet, Fingerprint, initrd_identity
+from trialboot.core.command_line import plain_command_line
 from trialboot.core.errors import VaultError, VaultRoomError
 from trialboot.core.facts import Unknown
-from trialboot.core.filetree import Tree, tree_identity
+from trialboot.core.file_tree import Tree, tree_identity
 from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, read_tree
-from trialboot.writers.vault import bootsets, layout, moduletrees, ownfiles, parts, remains, room
-from trialboot.writers.vault.bootsets import Sources
+from trialboot.writers.vault import (
+    boot_sets,
+    layout,
+    module_trees,
+    own_files,
+    parts,
+    remains,
+    room,
+)
+from trialboot.writers.vault.boot_sets import Sources
 
 
 def kept(node: Node) -> Fingerprint:
-    bootsets.keep(node.host, node.boot_set(), node.sources())
+    boot_sets.keep(node.host, node.boot_set(), node.sources())
     return node.boot_set().fingerprint
 
 
@@ -53,9 +61,9 @@ def test_a_boot_set_is_kept_as_links_and_read_back(node: Node) -> None:
     firmware = node.root / layout.firmware_of(fingerprint).lstrip("/")
     assert (firmware / "nic/fw.bin").samefile(node.root / "lib/firmware/nic/fw.bin")
     assert str((firmware / "nic/link.bin").readlink()) == "fw.bin"
-    assert bootsets.kept(node.host) == (fingerprint,)
-    assert bootsets.load(node.host, fingerprint) == node.boot_set()
-    bootsets.verify(node.host, fingerprint)
+    assert boot_sets.kept(node.host) == (fingerprint,)
+    assert boot_sets.load(node.host, fingerprint) == node.boot_set()
+    boot_sets.verify(node.host, fingerprint)
     assert leftovers(node) == []
 
 
@@ -79,7 +87,7 @@ def test_where_dracut_is_a_kept_initrd_is_a_copy(node: Node, place: str) -> None
     node.write(place, "")
     fingerprint = kept(node)
     run_dracut(node.root)
-    bootsets.verify(node.host, fingerprint)
+    boot_sets.verify(node.host, fingerprint)
     folder = folder_of(node, fingerprint)
     assert (folder / "initrd.img").read_text() == "initrd 6.1.0-56-amd64"
     assert (folder / "vmlinuz").samefile(node.root / "boot/vmlinuz-6.1.0-56-amd64")
@@ -91,18 +99,18 @@ def test_an_initrd_that_was_kept_as_a_link_becomes_a_copy_when_it_is_kept_again(
     fingerprint = kept(node)
     manifest = folder_of(node, fingerprint) / "manifest.json"
     before = manifest.stat().st_mtime_ns
-    assert ownfiles.shared_initrds(node.host, fingerprint) == ()
+    assert own_files.shared_initrds(node.host, fingerprint) == ()
     node.write("usr/bin/dracut", "")
     initrd = folder_of(node, fingerprint) / "initrd.img"
-    assert ownfiles.shared_initrds(node.host, fingerprint) == (initrd,)
+    assert own_files.shared_initrds(node.host, fingerprint) == (initrd,)
     cut_short = initrd.with_name(".initrd.img.package-hook")
     cut_short.write_text("half")
     kept(node)
     assert not cut_short.exists()
-    assert ownfiles.shared_initrds(node.host, fingerprint) == ()
+    assert own_files.shared_initrds(node.host, fingerprint) == ()
     assert manifest.stat().st_mtime_ns == before  # not kept anew
     run_dracut(node.root)
-    bootsets.verify(node.host, fingerprint)
+    boot_sets.verify(node.host, fingerprint)
     assert leftovers(node) == []
 
 
@@ -111,8 +119,8 @@ def test_an_initrd_that_dracut_has_written_over_is_not_copied(node: Node) -> Non
     node.write("usr/bin/dracut", "")
     run_dracut(node.root)
     with pytest.raises(VaultError, match=r"initrd\.img is not what .* holds: it changed"):
-        ownfiles.own_initrds(node.host, fingerprint)
-    assert len(ownfiles.shared_initrds(node.host, fingerprint)) == 1
+        own_files.own_initrds(node.host, fingerprint)
+    assert len(own_files.shared_initrds(node.host, fingerprint)) == 1
     assert leftovers(node) == []
 
 
@@ -125,18 +133,18 @@ def test_room_is_looked_at_for_initrds_that_must_be_copies(
     os.truncate(node.root / "boot/initrd.img-6.12.117-amd64", free)
     status = os.statvfs_result((4096, 1, free, free, free, 0, 0, 0, 0, 255))
     monkeypatch.setattr(os, "statvfs", lambda _: status)
-    ownfiles.own_initrds(node.host, fingerprint)
+    own_files.own_initrds(node.host, fingerprint)
     new = node.boot_set("6.12.117-amd64")
     with pytest.raises(VaultRoomError, match="the vault needs 3 MiB, /boot has 2 MiB free"):
-        bootsets.keep(node.host, new, node.sources("6.12.117-amd64"))
+        boot_sets.keep(node.host, new, node.sources("6.12.117-amd64"))
     node.host.path("/usr/bin/dracut").unlink()
     monkeypatch.undo()
-    bootsets.keep(node.host, new, node.sources("6.12.117-amd64"))
+    boot_sets.keep(node.host, new, node.sources("6.12.117-amd64"))
     node.write("usr/bin/dracut", "")
     monkeypatch.setattr(os, "statvfs", lambda _: status)
     with pytest.raises(VaultRoomError, match="the vault needs 3 MiB"):
-        ownfiles.own_initrds(node.host, new.fingerprint)
-    bootsets.verify(node.host, new.fingerprint)
+        own_files.own_initrds(node.host, new.fingerprint)
+    boot_sets.verify(node.host, new.fingerprint)
 
 
 def test_keeping_again_touches_nothing(node: Node) -> None:
@@ -151,20 +159,20 @@ def test_packages_may_replace_what_is_kept(node: Node) -> None:
     for path in ("boot/vmlinuz-6.1.0-56-amd64", "lib/firmware/nic/fw.bin"):
         new = node.write(f"{path}.dpkg-new", "new")
         new.replace(node.root / path)
-    bootsets.verify(node.host, fingerprint)
+    boot_sets.verify(node.host, fingerprint)
 
 
 def test_a_kernel_named_by_a_link_is_kept_itself(node: Node) -> None:
     (node.root / "boot/vmlinuz").symlink_to("vmlinuz-6.1.0-56-amd64")
-    bootsets.keep(node.host, node.boot_set(), replace(node.sources(), kernel="/boot/vmlinuz"))
+    boot_sets.keep(node.host, node.boot_set(), replace(node.sources(), kernel="/boot/vmlinuz"))
     assert not (folder_of(node, node.boot_set().fingerprint) / "vmlinuz").is_symlink()
 
 
 def test_a_boot_set_may_lack_initrd_and_firmware(node: Node) -> None:
     boot_set = replace(node.boot_set(), initrd="", firmware="")
     sources = Sources(kernel="/boot/vmlinuz-6.1.0-56-amd64")
-    bootsets.keep(node.host, boot_set, sources)
-    bootsets.verify(node.host, boot_set.fingerprint)
+    boot_sets.keep(node.host, boot_set, sources)
+    boot_sets.verify(node.host, boot_set.fingerprint)
     names = {path.name for path in folder_of(node, boot_set.fingerprint).iterdir()}
     assert names == {"vmlinuz", "manifest.json"}
 
@@ -172,8 +180,8 @@ def test_a_boot_set_may_lack_initrd_and_firmware(node: Node) -> None:
 def test_that_a_host_has_no_firmware_is_kept_and_bound_too(node: Node) -> None:
     none = replace(node.boot_set(), firmware=tree_identity(Tree(files=(), newest_change=0)))
     shutil.rmtree(node.root / "lib/firmware")
-    bootsets.keep(node.host, none, node.sources())
-    bootsets.verify(node.host, none.fingerprint)
+    boot_sets.keep(node.host, none, node.sources())
+    boot_sets.verify(node.host, none.fingerprint)
     files = parts.boot_files(node.host, none.fingerprint)
     assert f"trialboot.firmware={layout.firmware_of(none.fingerprint)}" in files.words
 
@@ -185,8 +193,8 @@ def test_that_a_host_has_no_firmware_is_kept_and_bound_too(node: Node) -> None:
 def test_what_changed_since_it_was_read_is_not_kept(node: Node, part: str, why: str) -> None:
     other = replace(node.boot_set(), **{part: "0" * 64})
     with pytest.raises(VaultError, match=why):
-        bootsets.keep(node.host, other, node.sources())
-    assert bootsets.kept(node.host) == ()
+        boot_sets.keep(node.host, other, node.sources())
+    assert boot_sets.kept(node.host) == ()
     assert leftovers(node) == []
     assert not (node.root / "boot/trialboot").exists()
 
@@ -215,13 +223,13 @@ def test_damage_is_found_and_repaired(
     content = place.read_bytes()
     damage(place)
     with pytest.raises(VaultError, match=why):
-        bootsets.verify(node.host, fingerprint)
+        boot_sets.verify(node.host, fingerprint)
     if damage is overwrite and "vmlinuz" in name:
         node.write("/boot/vmlinuz-6.1.0-56-amd64.new", content.decode()).replace(
             node.root / "boot/vmlinuz-6.1.0-56-amd64"
         )
-    bootsets.keep(node.host, boot_set, node.sources())
-    bootsets.verify(node.host, fingerprint)
+    boot_sets.keep(node.host, boot_set, node.sources())
+    boot_sets.verify(node.host, fingerprint)
 
 
 def test_a_single_error_of_the_disk_is_no_damage(node: Node) -> None:
@@ -229,7 +237,7 @@ def test_a_single_error_of_the_disk_is_no_damage(node: Node) -> None:
     failed = []
     while not failed or failed[-1]:
         with failing_once(node.root, seen) as failure:
-            bootsets.verify(node.host, fingerprint)
+            boot_sets.verify(node.host, fingerprint)
             parts.boot_files(node.host, fingerprint)
         failed.append(failure.what)
     assert {Path(what).name for what in failed} >= {"manifest.json", "vmlinuz", "fw.bin"}
@@ -240,19 +248,21 @@ def test_a_manifest_of_another_boot_set_is_refused(node: Node) -> None:
     other = folder.with_name("0" * 64)
     folder.rename(other)
     with pytest.raises(VaultError, match="another boot set"):
-        bootsets.verify(node.host, Fingerprint(other.name))
+        boot_sets.verify(node.host, Fingerprint(other.name))
 
 
 def test_a_manifest_of_another_format_is_unknown(node: Node) -> None:
     fingerprint = kept(node)
     manifest = folder_of(node, fingerprint) / "manifest.json"
     manifest.write_text(json.dumps({"format": 2}), encoding="utf-8")
-    assert isinstance(bootsets.load(node.host, fingerprint), Unknown)
+    assert isinstance(boot_sets.load(node.host, fingerprint), Unknown)
 
 
 def test_a_missing_source_is_told(node: Node) -> None:
     with pytest.raises(VaultError, match="gone"):
-        bootsets.keep(node.host, node.boot_set(), replace(node.sources(), initrds=("/boot/gone",)))
+        boot_sets.keep(
+            node.host, node.boot_set(), replace(node.sources(), initrds=("/boot/gone",))
+        )
     assert leftovers(node) == []
 
 
@@ -263,12 +273,12 @@ def test_what_cannot_be_linked_is_copied_if_there_is_room(node: Node) -> None:
     try:
         (node.root / "boot/far").symlink_to(other)
         sources = replace(node.sources(), kernel="/boot/far")
-        bootsets.keep(node.host, node.boot_set(), sources)
-        bootsets.verify(node.host, node.boot_set().fingerprint)
+        boot_sets.keep(node.host, node.boot_set(), sources)
+        boot_sets.verify(node.host, node.boot_set().fingerprint)
         os.truncate(other, 1 << 50)
         unlike = replace(node.boot_set(), modules="other")
         with pytest.raises(VaultError, match=r"the vault needs \d+ MiB, /boot has \d+ MiB free"):
-            bootsets.keep(node.host, unlike, sources)
+            boot_sets.keep(node.host, unlike, sources)
     except OSError as error:
         pytest.skip(f"a file so large cannot be made here: {error}")
     finally:
@@ -295,11 +305,11 @@ def test_what_the_menu_boots_is_not_dropped(node: Node) -> None:
     fingerprint = kept(node)
     node.write("/boot/trialboot/known-good.sh", f"FINGERPRINT='{fingerprint}'\n")
     with pytest.raises(VaultError, match="known-good"):
-        bootsets.drop(node.host, fingerprint)
+        boot_sets.drop(node.host, fingerprint)
     (node.root / "boot/trialboot/known-good.sh").unlink()
     for _ in range(2):
-        bootsets.drop(node.host, fingerprint)
-    assert bootsets.kept(node.host) == ()
+        boot_sets.drop(node.host, fingerprint)
+    assert boot_sets.kept(node.host) == ()
     assert not (node.root / "usr/lib/trialboot/kept").exists()
     assert not (node.root / "boot/trialboot").exists()
     assert (node.root / "lib/firmware/nic/fw.bin").exists()
@@ -329,7 +339,7 @@ def with_modules(node: Node) -> tuple[BootSet, Sources]:
 
 def kept_with_modules(node: Node) -> tuple[BootSet, Path]:
     boot_set, sources = with_modules(node)
-    bootsets.keep(node.host, boot_set, sources)
+    boot_sets.keep(node.host, boot_set, sources)
     return boot_set, node.root / layout.modules_of(boot_set).lstrip("/")
 
 
@@ -343,19 +353,19 @@ def test_a_folder_that_can_never_be_listed_is_replaced_and_holds_nothing_up(
     node: Node, name: str
 ) -> None:
     boot_set, sources = with_modules(node)
-    bootsets.keep(node.host, boot_set, sources)
+    boot_sets.keep(node.host, boot_set, sources)
     with never_listed(node.root / name.format(boot_set.fingerprint)):
         remains.kept_sources(node.host, boot_set)
-        bootsets.keep(node.host, boot_set, sources)
-        bootsets.verify(node.host, boot_set.fingerprint)
-        bootsets.finish_interrupted(node.host)
-        assert moduletrees.restore_modules(node.host, boot_set) == ""
+        boot_sets.keep(node.host, boot_set, sources)
+        boot_sets.verify(node.host, boot_set.fingerprint)
+        boot_sets.finish_interrupted(node.host)
+        assert module_trees.restore_modules(node.host, boot_set) == ""
         other = replace(node.boot_set(), command_line="root=/dev/sda1")
-        bootsets.keep(node.host, other, node.sources())
-        bootsets.drop(node.host, other.fingerprint)
-        assert bootsets.stored(node.host) == (boot_set.fingerprint,)
+        boot_sets.keep(node.host, other, node.sources())
+        boot_sets.drop(node.host, other.fingerprint)
+        assert boot_sets.stored(node.host) == (boot_set.fingerprint,)
     assert len(leftovers(node)) == 1
-    bootsets.finish_interrupted(node.host)
+    boot_sets.finish_interrupted(node.host)
     assert leftovers(node) == []
 
 
@@ -365,7 +375,7 @@ def test_the_module_tree_is_kept_whole_as_links(node: Node) -> None:
     assert (tree / "kernel/net/toy.ko").samefile(node.root / TREE / "kernel/net/toy.ko")
     assert (tree / "modules.dep").samefile(node.root / TREE / "modules.dep")
     assert str((tree / "build").readlink()) == f"/usr/src/linux-headers-{RELEASE}"
-    bootsets.verify(node.host, boot_set.fingerprint)
+    boot_sets.verify(node.host, boot_set.fingerprint)
     assert leftovers(node) == []
 
 
@@ -374,7 +384,7 @@ def test_folders_are_kept_with_their_modes(node: Node) -> None:
     try:
         boot_set, sources = with_modules(node)
         (node.root / TREE / "kernel").chmod(0o755)
-        bootsets.keep(node.host, boot_set, sources)
+        boot_sets.keep(node.host, boot_set, sources)
     finally:
         os.umask(before)
     kept_tree = node.root / layout.modules_of(boot_set).lstrip("/")
@@ -385,8 +395,8 @@ def test_a_module_tree_that_changed_since_it_was_read_is_not_kept(node: Node) ->
     boot_set, sources = with_modules(node)
     node.write(f"{TREE}/kernel/net/new.ko", "not in the boot set")
     with pytest.raises(VaultError, match="module tree"):
-        bootsets.keep(node.host, boot_set, sources)
-    assert bootsets.kept(node.host) == ()
+        boot_sets.keep(node.host, boot_set, sources)
+    assert boot_sets.kept(node.host) == ()
     assert leftovers(node) == []
 
 
@@ -395,13 +405,13 @@ def test_a_damaged_kept_module_is_found(node: Node, damage: Callable[[Path], Non
     boot_set, tree = kept_with_modules(node)
     damage(tree / "kernel/net/toy.ko")
     with pytest.raises(VaultError, match="module tree"):
-        bootsets.verify(node.host, boot_set.fingerprint)
+        boot_sets.verify(node.host, boot_set.fingerprint)
 
 
 def test_what_depmod_made_is_no_part_of_the_identity(node: Node) -> None:
     boot_set, tree = kept_with_modules(node)
     overwrite(tree / "modules.dep")
-    bootsets.verify(node.host, boot_set.fingerprint)
+    boot_sets.verify(node.host, boot_set.fingerprint)
 
 
 def test_a_boot_set_that_was_kept_before_modules_were_is_still_valid(node: Node) -> None:
@@ -410,15 +420,15 @@ def test_a_boot_set_that_was_kept_before_modules_were_is_still_valid(node: Node)
     old = json.loads(manifest.read_text())
     del old["modules"]
     manifest.write_text(json.dumps(old))
-    bootsets.verify(node.host, fingerprint)
-    bootsets.keep(node.host, node.boot_set(), node.sources())
-    assert bootsets.load(node.host, fingerprint) == node.boot_set()
+    boot_sets.verify(node.host, fingerprint)
+    boot_sets.keep(node.host, node.boot_set(), node.sources())
+    assert boot_sets.load(node.host, fingerprint) == node.boot_set()
 
 
 def test_a_boot_set_without_firmware_has_its_modules_bound_all_the_same(node: Node) -> None:
     boot_set, sources = with_modules(node)
     boot_set = replace(boot_set, firmware="")
-    bootsets.keep(node.host, boot_set, replace(sources, firmware=""))
+    boot_sets.keep(node.host, boot_set, replace(sources, firmware=""))
     found = parts.boot_files(node.host, boot_set.fingerprint)
     assert [Path(path).name for path in found.initrds] == ["initrd.img", "firmware.cpio"]
     assert found.words == (
@@ -426,13 +436,13 @@ def test_a_boot_set_without_firmware_has_its_modules_bound_all_the_same(node: No
         f"trialboot.modules={layout.modules_of(boot_set)}",
     )
     assert plain_command_line(found.command_line) == boot_set.command_line
-    bootsets.verify(node.host, boot_set.fingerprint)
+    boot_sets.verify(node.host, boot_set.fingerprint)
 
 
 def test_without_an_initrd_nothing_is_bound(node: Node) -> None:
     boot_set, sources = with_modules(node)
     boot_set = replace(boot_set, initrd="")
-    bootsets.keep(node.host, boot_set, replace(sources, initrds=()))
+    boot_sets.keep(node.host, boot_set, replace(sources, initrds=()))
     found = parts.boot_files(node.host, boot_set.fingerprint)
     assert (found.initrds, found.words) == ((), (f"trialboot.boot={boot_set.fingerprint}",))
 
@@ -445,7 +455,7 @@ def test_what_was_kept_before_several_initrds_were_is_still_valid(node: Node) ->
     manifest.write_text(
         json.dumps({key: now[key] for key in now if key not in {"initrds", "firmware"}})
     )
-    bootsets.verify(node.host, fingerprint)
+    boot_sets.verify(node.host, fingerprint)
     assert parts.boot_files(node.host, fingerprint) == words
 
 
@@ -455,27 +465,27 @@ def test_each_of_several_initrds_is_verified(node: Node, part: int) -> None:
     node.write(paths[0], "microcode")
     both = initrd_identity([file_sha256(node.root / path.lstrip("/")) for path in paths])
     boot_set = replace(node.boot_set(), initrd=both)
-    bootsets.keep(node.host, boot_set, replace(node.sources(), initrds=paths))
-    bootsets.verify(node.host, boot_set.fingerprint)
+    boot_sets.keep(node.host, boot_set, replace(node.sources(), initrds=paths))
+    boot_sets.verify(node.host, boot_set.fingerprint)
     turned = replace(node.sources(), initrds=paths[::-1])
     with pytest.raises(VaultError, match=r"initrd-1.img \+ initrd-2.img is not what"):
-        bootsets.keep(node.host, replace(boot_set, kernel=boot_set.kernel, modules="x"), turned)
+        boot_sets.keep(node.host, replace(boot_set, kernel=boot_set.kernel, modules="x"), turned)
     overwrite(node.root / paths[part].lstrip("/"))
     with pytest.raises(VaultError, match=f"initrd-{part + 1}.img is not what"):
-        bootsets.verify(node.host, boot_set.fingerprint)
+        boot_sets.verify(node.host, boot_set.fingerprint)
 
 
 @pytest.mark.parametrize("release", ["../../etc", "..", ".hidden", "a/b"])
 def test_a_release_that_is_a_path_is_refused(node: Node, release: str) -> None:
     boot_set, sources = with_modules(node)
     with pytest.raises(VaultError, match="not the name of a module tree"):
-        bootsets.keep(node.host, replace(boot_set, release=release), sources)
+        boot_sets.keep(node.host, replace(boot_set, release=release), sources)
     assert leftovers(node) == []
 
 
 def test_dropping_forgets_the_modules_too(node: Node) -> None:
     boot_set, tree = kept_with_modules(node)
-    bootsets.drop(node.host, boot_set.fingerprint)
+    boot_sets.drop(node.host, boot_set.fingerprint)
     assert not tree.exists()
     assert content_of(node.root / TREE) == MODULES
 
@@ -496,10 +506,10 @@ def test_what_the_cache_knows_stays_known_over_keep_and_drop(node: Node) -> None
     boot_set, sources = with_modules(node)
     cache = hashed(node)
     contents = sorted(cache.values())
-    bootsets.keep(node.host, boot_set, sources, cache)
+    boot_sets.keep(node.host, boot_set, sources, cache)
     assert sorted(cache.values()) == contents
     assert hashed(node) == cache  # the same keys: a snapshot hashes nothing
-    bootsets.drop(node.host, boot_set.fingerprint, cache)
+    boot_sets.drop(node.host, boot_set.fingerprint, cache)
     assert sorted(cache.values()) == contents
     assert hashed(node) == cache
 
@@ -507,7 +517,7 @@ def test_what_the_cache_knows_stays_known_over_keep_and_drop(node: Node) -> None
 def test_what_was_read_of_a_packed_module_stays_known_as_well(node: Node) -> None:
     boot_set, sources = with_modules(node)
     cache = {f"module:{key}": "{}" for key in hashed(node)}
-    bootsets.keep(node.host, boot_set, sources, cache)
+    boot_sets.keep(node.host, boot_set, sources, cache)
     assert {f"module:{key}" for key in hashed(node)} <= cache.keys()
 
 
@@ -515,7 +525,7 @@ def test_nothing_is_kept_by_a_cache_that_lies(node: Node) -> None:
     boot_set, sources = with_modules(node)
     cache = dict.fromkeys(hashed(node), "0" * 64)
     with pytest.raises(VaultError, match="firmware tree"):
-        bootsets.keep(node.host, boot_set, sources, cache)
+        boot_sets.keep(node.host, boot_set, sources, cache)
 
 
 def test_a_file_written_in_place_is_read_again_whatever_the_cache_says(node: Node) -> None:
@@ -523,19 +533,19 @@ def test_a_file_written_in_place_is_read_again_whatever_the_cache_says(node: Nod
     cache = hashed(node)
     overwrite(node.root / TREE / "kernel/net/toy.ko")
     with pytest.raises(VaultError, match="module tree"):
-        bootsets.keep(node.host, boot_set, sources, cache)
+        boot_sets.keep(node.host, boot_set, sources, cache)
 
 
 def test_verifying_reads_every_byte(node: Node) -> None:
     """A disk that returns other bytes changes no time stamp."""
     boot_set, sources = with_modules(node)
-    bootsets.keep(node.host, boot_set, sources, hashed(node))
+    boot_sets.keep(node.host, boot_set, sources, hashed(node))
     kept_module = node.root / layout.modules_of(boot_set).lstrip("/") / "kernel/net/toy.ko"
     status = kept_module.stat()
     kept_module.write_text("m0dule toy")
     os.utime(kept_module, ns=(status.st_atime_ns, status.st_mtime_ns))
     with pytest.raises(VaultError, match="module tree"):
-        bootsets.verify(node.host, boot_set.fingerprint)
+        boot_sets.verify(node.host, boot_set.fingerprint)
 
 
 # --- putting the modules back -------------------------------------------------------------------
@@ -549,20 +559,20 @@ def remove_kernel(root: Path) -> None:
 def test_where_nothing_is_missing_nothing_is_done(node: Node) -> None:
     boot_set, _ = kept_with_modules(node)
     (node.root / TREE / "build").unlink()  # the headers' package went: no boot needs it
-    assert moduletrees.missing_modules(node.host, boot_set) == ()
-    assert moduletrees.restore_modules(node.host, boot_set) == ""
+    assert module_trees.missing_modules(node.host, boot_set) == ()
+    assert module_trees.restore_modules(node.host, boot_set) == ""
     assert node.mkconfig.ran == []
 
 
 def test_a_purged_tree_is_put_back_whole(node: Node) -> None:
     boot_set, tree = kept_with_modules(node)
     shutil.rmtree(node.root / TREE)
-    assert set(moduletrees.missing_modules(node.host, boot_set)) == set(MODULES)
-    told = moduletrees.restore_modules(node.host, boot_set)
+    assert set(module_trees.missing_modules(node.host, boot_set)) == set(MODULES)
+    told = module_trees.restore_modules(node.host, boot_set)
     assert told == f"/{TREE} was gone and is put back: 3 modules"
     assert content_of(node.root / TREE) == MODULES
     assert (node.root / TREE / "modules.dep").samefile(tree / "modules.dep")
-    assert moduletrees.restore_modules(node.host, boot_set) == ""
+    assert module_trees.restore_modules(node.host, boot_set) == ""
     assert node.mkconfig.ran == []
     assert leftovers(node) == []
 
@@ -570,7 +580,7 @@ def test_a_purged_tree_is_put_back_whole(node: Node) -> None:
 def test_a_removed_tree_is_filled_up_around_what_is_there(node: Node) -> None:
     boot_set, _ = kept_with_modules(node)
     remove_kernel(node.root)
-    told = moduletrees.restore_modules(node.host, boot_set)
+    told = module_trees.restore_modules(node.host, boot_set)
     assert told == f"2 files were gone from /{TREE} and are put back"
     assert content_of(node.root / TREE) == MODULES
     assert node.mkconfig.ran == []  # modules.dep was the kept one still
@@ -587,20 +597,20 @@ def test_a_copy_that_was_cut_short_is_not_taken_for_the_module(node: Node) -> No
         resource.setrlimit(resource.RLIMIT_FSIZE, (3, before[1]))
         try:
             with pytest.raises(VaultError, match="File too large"):
-                moduletrees.restore_modules(node.host, boot_set)
+                module_trees.restore_modules(node.host, boot_set)
         finally:
             resource.setrlimit(resource.RLIMIT_FSIZE, before)
-        moduletrees.restore_modules(node.host, boot_set)
+        module_trees.restore_modules(node.host, boot_set)
         assert (folder / "toy.ko").read_text() == MODULES["kernel/net/toy.ko"]
 
 
 def test_a_module_that_was_built_for_an_installed_kernel_may_be_removed(node: Node) -> None:
     boot_set, _ = kept_with_modules(node)
     (node.root / TREE / "updates/dkms/own.ko.zst").unlink()
-    assert moduletrees.missing_modules(node.host, boot_set) == ()
+    assert module_trees.missing_modules(node.host, boot_set) == ()
     (node.root / f"boot/vmlinuz-{RELEASE}").unlink()
-    assert moduletrees.missing_modules(node.host, boot_set) == ("updates/dkms/own.ko.zst",)
-    moduletrees.restore_modules(node.host, boot_set)
+    assert module_trees.missing_modules(node.host, boot_set) == ("updates/dkms/own.ko.zst",)
+    module_trees.restore_modules(node.host, boot_set)
     assert content_of(node.root / TREE) == MODULES
 
 
@@ -610,7 +620,7 @@ def test_an_index_that_was_made_without_the_modules_is_made_anew(node: Node) -> 
     index = node.root / TREE / "modules.dep.new"
     index.write_text("kernel/fs/squash.ko.xz:\n")
     index.replace(node.root / TREE / "modules.dep")
-    told = moduletrees.restore_modules(node.host, boot_set)
+    told = module_trees.restore_modules(node.host, boot_set)
     assert told == f"1 files were gone from /{TREE} and are put back"
     assert node.mkconfig.ran == ["depmod"]
 
@@ -622,7 +632,7 @@ def test_depmod_that_fails_is_told(tmp_path: Path) -> None:
     new = node.write(f"{TREE}/modules.dep.new", "")
     new.replace(tmp_path / TREE / "modules.dep")
     with pytest.raises(VaultError, match="depmod"):
-        moduletrees.restore_modules(node.host, boot_set)
+        module_trees.restore_modules(node.host, boot_set)
 
 
 def test_what_a_package_brought_is_not_written_over(node: Node) -> None:
@@ -630,7 +640,7 @@ def test_what_a_package_brought_is_not_written_over(node: Node) -> None:
     new = node.write(f"{TREE}/kernel/net/toy.ko.dpkg-new", "a newer build")
     new.replace(node.root / TREE / "kernel/net/toy.ko")
     (node.root / TREE / "kernel/fs/squash.ko.xz").unlink()
-    told = moduletrees.restore_modules(node.host, boot_set)
+    told = module_trees.restore_modules(node.host, boot_set)
     assert "others there are not those of" in told
     assert content_of(node.root / TREE) == {**MODULES, "kernel/net/toy.ko": "a newer build"}
     assert (tree / "kernel/net/toy.ko").read_text() == "module toy"
@@ -641,7 +651,7 @@ def test_a_damaged_kept_tree_is_not_put_back(node: Node) -> None:
     shutil.rmtree(node.root / TREE)
     overwrite(tree / "kernel/net/toy.ko")
     with pytest.raises(VaultError, match="is not what"):
-        moduletrees.restore_modules(node.host, boot_set)
+        module_trees.restore_modules(node.host, boot_set)
     assert not (node.root / TREE).exists()
     assert leftovers(node) == []
 
@@ -650,10 +660,10 @@ def test_modules_that_were_not_kept_cannot_be_put_back(node: Node) -> None:
     boot_set = node.boot_set()
     kept(node)
     node.write(f"{TREE}/modules.dep", "")
-    assert moduletrees.restore_modules(node.host, boot_set) == ""
+    assert module_trees.restore_modules(node.host, boot_set) == ""
     shutil.rmtree(node.root / TREE)
     with pytest.raises(VaultError, match="install its kernel's package again"):
-        moduletrees.restore_modules(node.host, boot_set)
+        module_trees.restore_modules(node.host, boot_set)
 
 
 # --- what was put back is taken away again ------------------------------------------------------
@@ -678,14 +688,14 @@ def test_drafts_of_those_who_were_killed_are_swept(node: Node, *, missing: bool)
     leave_drafts(node)
     if missing:
         shutil.rmtree(node.root / TREE)
-    assert bool(moduletrees.restore_modules(node.host, boot_set)) is missing
+    assert bool(module_trees.restore_modules(node.host, boot_set)) is missing
     assert drafts(node) == [FOREIGN]
 
 
 def test_with_a_boot_set_the_drafts_of_its_modules_go(node: Node) -> None:
     boot_set, _ = kept_with_modules(node)
     leave_drafts(node)
-    bootsets.drop(node.host, boot_set.fingerprint)
+    boot_sets.drop(node.host, boot_set.fingerprint)
     assert drafts(node) == [FOREIGN]
 
 
@@ -693,7 +703,7 @@ def test_a_draft_that_cannot_be_swept_is_told(node: Node) -> None:
     boot_set, _ = kept_with_modules(node)
     (node.root / DRAFTS[0]).write_text("no folder")
     with pytest.raises(VaultError, match="Not a directory"):
-        moduletrees.restore_modules(node.host, boot_set)
+        module_trees.restore_modules(node.host, boot_set)
 
 
 LIST = f"var/lib/dpkg/info/linux-image-{RELEASE}.list"
@@ -705,23 +715,23 @@ def restored(node: Node) -> BootSet:
     shutil.rmtree(node.root / TREE)
     (node.root / f"boot/vmlinuz-{RELEASE}").unlink()
     node.write("/proc/sys/kernel/osrelease", "6.12.117-amd64\n")
-    moduletrees.restore_modules(node.host, boot_set)
+    module_trees.restore_modules(node.host, boot_set)
     return boot_set
 
 
 def test_a_tree_that_was_put_back_goes_with_its_boot_set(node: Node) -> None:
     boot_set = restored(node)
     node.write(LIST, "/.\n/lib\n/lib/modules\n")  # removed, and its configuration left
-    bootsets.drop(node.host, boot_set.fingerprint)
+    boot_sets.drop(node.host, boot_set.fingerprint)
     assert not (node.root / TREE).exists()
-    bootsets.drop(node.host, boot_set.fingerprint)
+    boot_sets.drop(node.host, boot_set.fingerprint)
 
 
 def test_a_tree_that_packages_brought_stays(node: Node) -> None:
     boot_set, _ = kept_with_modules(node)
     (node.root / f"boot/vmlinuz-{RELEASE}").unlink()
     node.write("/proc/sys/kernel/osrelease", "6.12.117-amd64\n")
-    bootsets.drop(node.host, boot_set.fingerprint)
+    boot_sets.drop(node.host, boot_set.fingerprint)
     assert content_of(node.root / TREE) == MODULES
 
 
@@ -741,7 +751,7 @@ def test_a_tree_that_packages_brought_stays(node: Node) -> None:
 def test_a_tree_that_is_needed_still_stays(node: Node, path: str, content: str) -> None:
     boot_set = restored(node)
     node.write(path, content)
-    bootsets.drop(node.host, boot_set.fingerprint)
+    boot_sets.drop(node.host, boot_set.fingerprint)
     assert content_of(node.root / TREE) == MODULES
 
 
@@ -753,8 +763,8 @@ def test_the_modules_of_a_kernel_stay_that_only_a_boot_entry_names(node: Node) -
     node.write("/boot/grub/grub.cfg", menu.replace(f"/vmlinuz-{RELEASE}", place))
     node.write(f"/boot{place}", "installed again")
     (node.root / TREE / "updates/dkms/own.ko.zst").unlink()
-    assert moduletrees.missing_modules(node.host, boot_set) == ()
-    bootsets.drop(node.host, boot_set.fingerprint)
+    assert module_trees.missing_modules(node.host, boot_set) == ()
+    boot_sets.drop(node.host, boot_set.fingerprint)
     assert (node.root / TREE / "kernel/net/toy.ko").exists()
 
 
@@ -762,7 +772,7 @@ def test_a_kernel_that_cannot_be_named_keeps_everything(node: Node) -> None:
     boot_set = restored(node)
     (node.root / "proc/sys/kernel/osrelease").unlink()
     with pytest.raises(VaultError, match="osrelease"):
-        bootsets.drop(node.host, boot_set.fingerprint)
+        boot_sets.drop(node.host, boot_set.fingerprint)
     assert content_of(node.root / TREE) == MODULES
 
 
@@ -775,8 +785,8 @@ def test_a_power_cut_while_they_are_put_back_is_repaired_the_next_time(
     gone = node.root / TREE if remove == "purge" else node.root / TREE / "kernel"
     shutil.rmtree(gone)
     with suppress(PowerCutError), power_for(effects, node.root):
-        moduletrees.restore_modules(node.host, boot_set)
-    moduletrees.restore_modules(node.host, boot_set)
+        module_trees.restore_modules(node.host, boot_set)
+    module_trees.restore_modules(node.host, boot_set)
     assert content_of(node.root / TREE) == MODULES
     assert leftovers(node) == []
 
@@ -785,10 +795,10 @@ def test_a_power_cut_while_they_are_put_back_is_repaired_the_next_time(
 def test_a_power_cut_leaves_a_whole_boot_set_or_none(node: Node, effects: int) -> None:
     boot_set, sources = with_modules(node)
     with suppress(PowerCutError), power_for(effects, node.root):
-        bootsets.keep(node.host, boot_set, sources, hashed(node))
-        bootsets.drop(node.host, boot_set.fingerprint)
-    for fingerprint in bootsets.kept(node.host):
-        bootsets.verify(node.host, fingerprint)
-    bootsets.keep(node.host, boot_set, sources)
-    bootsets.verify(node.host, boot_set.fingerprint)
+        boot_sets.keep(node.host, boot_set, sources, hashed(node))
+        boot_sets.drop(node.host, boot_set.fingerprint)
+    for fingerprint in boot_sets.kept(node.host):
+        boot_sets.verify(node.host, fingerprint)
+    boot_sets.keep(node.host, boot_set, sources)
+    boot_sets.verify(node.host, boot_set.fingerprint)
     assert leftovers(node) == []

@@ -8,16 +8,16 @@ from pathlib import Path
 import pytest
 
 from tests.unit.loaders.host_folder import Node, every_cut, make_node
-from trialboot.core.bootset import BootSet, initrd_identity
-from trialboot.core.filetree import tree_identity
+from trialboot.core.boot_set import BootSet, initrd_identity
+from trialboot.core.file_tree import tree_identity
 from trialboot.core.loaders.menu import KNOWN_GOOD, Resolved, next_entry
 from trialboot.core.trial.actions import Keep, PinKnownGood, Repair
 from trialboot.host.hashes import MODULE_ENDINGS, file_sha256, read_tree
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.menu_files import host_path
 from trialboot.workers import pin
-from trialboot.writers.vault import bootsets, ownfiles
-from trialboot.writers.vault.bootsets import Sources
+from trialboot.writers.vault import boot_sets, own_files
+from trialboot.writers.vault.boot_sets import Sources
 
 pytestmark = pytest.mark.deep
 
@@ -45,15 +45,15 @@ def make_pinned(root: Path) -> tuple[Node, BootSet, Sources, Grub]:
     """Make such a host, with the boot set as its known-good."""
     node, good, sources = make(root)
     grub = Grub(node.host)
-    bootsets.keep(node.host, good, sources)
+    boot_sets.keep(node.host, good, sources)
     pin.perform(node.host, grub, PinKnownGood(good), {})
     return node, good, sources, grub
 
 
 def assert_whole(node: Node) -> None:
     """Whatever is named must be whole, and nothing of the host may be lost."""
-    for fingerprint in bootsets.kept(node.host):
-        bootsets.verify(node.host, fingerprint)
+    for fingerprint in boot_sets.kept(node.host):
+        boot_sets.verify(node.host, fingerprint)
     assert (node.root / "lib/firmware/nic/fw.bin").read_text() == "old firmware"
     assert (node.root / f"boot/vmlinuz-{RELEASE}").read_text() == f"kernel {RELEASE}"
 
@@ -68,14 +68,14 @@ def cut_everywhere(tmp_path: Path, act: Callable[[Made], None]) -> int:
         if cut.happened:
             assert_whole(node)
             keep(made)
-            bootsets.verify(node.host, boot_set.fingerprint)
+            boot_sets.verify(node.host, boot_set.fingerprint)
             assert not list(node.root.rglob(".*.draft"))
     return cut.effects
 
 
 def keep(made: Made) -> None:
     node, boot_set, sources = made
-    bootsets.keep(node.host, boot_set, sources)
+    boot_sets.keep(node.host, boot_set, sources)
 
 
 def refuse_links(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -112,11 +112,11 @@ def test_taking_kept_initrds_off_the_files_of_dracut(tmp_path: Path) -> None:
         keep(made)
         node.write("/usr/bin/dracut", "")
         with cut.power():
-            ownfiles.own_initrds(node.host, boot_set.fingerprint)
-        assert bootsets.kept(node.host) == (boot_set.fingerprint,)
+            own_files.own_initrds(node.host, boot_set.fingerprint)
+        assert boot_sets.kept(node.host) == (boot_set.fingerprint,)
         assert_whole(node)
         keep(made)
-        assert ownfiles.shared_initrds(node.host, boot_set.fingerprint) == ()
+        assert own_files.shared_initrds(node.host, boot_set.fingerprint) == ()
         assert not list(node.root.rglob(".*.draft"))
     assert cut.effects > 2
 
@@ -203,7 +203,7 @@ def test_repairing_loses_nothing_that_is_in_the_vault_alone(tmp_path: Path) -> N
 
 
 def assert_repaired(node: Node, grub: Grub, good: BootSet) -> None:
-    assert bootsets.kept(node.host) == (good.fingerprint,)
+    assert boot_sets.kept(node.host) == (good.fingerprint,)
     assert grub.state().known_good == good.fingerprint
     assert_whole(node)
     assert not list(node.root.rglob(".*.draft"))
@@ -212,7 +212,7 @@ def assert_repaired(node: Node, grub: Grub, good: BootSet) -> None:
 def test_dropping(tmp_path: Path) -> None:
     def act(made: Made) -> None:
         keep(made)
-        bootsets.drop(made[0].host, made[1].fingerprint)
+        boot_sets.drop(made[0].host, made[1].fingerprint)
 
     assert cut_everywhere(tmp_path, act) > 40
 
@@ -224,15 +224,15 @@ def test_giving_up_the_generation_before_for_room(
     for cut in every_cut(tmp_path, step=3):
         node, good, _, grub = make_pinned(cut.root)
         older = replace(node.boot_set(), modules="older")
-        bootsets.keep(node.host, older, node.sources())
+        boot_sets.keep(node.host, older, node.sources())
         entry = next(known.id for known in grub.state().entries if NEW in known.kernel)
         with monkeypatch.context() as patched, cut.power():
             patched.setattr(os, "statvfs", FullWhile(node, older))
             pin.perform(node.host, grub, Keep(node.boot_set(NEW), entry), {})
-        bootsets.verify(node.host, good.fingerprint)
+        boot_sets.verify(node.host, good.fingerprint)
         assert grub.state().known_good == good.fingerprint
         assert_whole(node)
-    assert older.fingerprint not in bootsets.kept(node.host)
+    assert older.fingerprint not in boot_sets.kept(node.host)
 
 
 class FullWhile:

@@ -8,9 +8,9 @@ import sys
 from pathlib import Path
 
 from trialboot.core.record import plain
-from trialboot.host import firstprocess
+from trialboot.features.rehearsal.network_needs import read_needs
+from trialboot.host import pid1
 from trialboot.host.door import Host
-from trialboot.nextboot.networkneeds import read_needs
 
 SCRIPT = "/node.sh"
 
@@ -18,7 +18,7 @@ SCRIPT = "/node.sh"
 def main() -> None:
     """Write what this node needs to the second serial port, and what went wrong before that."""
     try:
-        firstprocess.mount_all()
+        pid1.mount_all()
         host = Host()
         ran = host.run_check(("sh", SCRIPT), seconds=120, most_bytes=1 << 12, environment={})
         trouble = "" if ran.code == 0 else ran.output.decode(errors="replace")
@@ -29,4 +29,4 @@ def main() -> None:
     except BaseException as error:  # noqa: BLE001  the machine has to end, and its console says why
         sys.stderr.write(f"the node was not made: {error!r}\n")
     finally:
-        firstprocess.end_machine()
+        pid1.end_machine()

@@ -14,14 +14,21 @@ from tests.vm import command, packages
 from tests.vm.image import Image
 from tests.vm.rehearsal import first_process
 from tests.vm.rehearsing import kernel_of
-from trialboot.core.nextboot.guest import Guest, Needs, Plan, Report, parse_report, qemu_command
 from trialboot.core.record import parse
+from trialboot.features.rehearsal.guest.files import Files
+from trialboot.features.rehearsal.guest.image import Contents, write_image
+from trialboot.features.rehearsal.guest.modules import GuestModules, put_modules
+from trialboot.features.rehearsal.guest.python import put_program
+from trialboot.features.rehearsal.rules.guest import (
+    Guest,
+    Needs,
+    Plan,
+    Report,
+    parse_report,
+    qemu_command,
+)
 from trialboot.host.door import Host
 from trialboot.host.installed import find_program
-from trialboot.writers.guest.files import Files
-from trialboot.writers.guest.image import Contents, write_image
-from trialboot.writers.guest.modules import GuestModules, put_modules
-from trialboot.writers.guest.python import put_program
 
 _SECONDS = 300
 _PACKAGES = (

@@ -8,7 +8,7 @@ from dataclasses import fields, is_dataclass
 from types import ModuleType
 from typing import Any, Final, TypeVar, get_type_hints
 
-from trialboot.core.formats.handwritten import Document, Key, Mistake
+from trialboot.core.formats.toml_file import Document, Key, Mistake
 from trialboot.core.language import Word
 
 _MAX_SECONDS: Final = 31_536_000
@@ -140,6 +140,6 @@ def _right_value(hint: Any, value: Any) -> str:
 
 def _right_form() -> ModuleType:
     """Import `rightform` lazily: its libraries are needed only after a mistake."""
-    from trialboot.core.formats import rightform  # noqa: PLC0415  as the docstring says
+    from trialboot.core.formats import suggestions  # noqa: PLC0415  as the docstring says
 
-    return rightform
+    return suggestions

@@ -13,7 +13,7 @@ from typing import Final
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.bls import EntryFile
-from trialboot.core.loaders.grubwords import VARIABLE, as_command_line, commands_of
+from trialboot.core.loaders.grub_lexer import VARIABLE, as_command_line, commands_of
 from trialboot.core.loaders.menu import MenuEntry
 from trialboot.core.regex import regex
 

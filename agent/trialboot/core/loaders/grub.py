@@ -14,12 +14,12 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.bls import EntryFile
-from trialboot.core.loaders.grubcommands import COMMANDS
-from trialboot.core.loaders.grubconditions import is_known
-from trialboot.core.loaders.grubentries import RETRY, EntryMaker, in_doubt
-from trialboot.core.loaders.grubrun import ParsedScript, Run, first_state
-from trialboot.core.loaders.grubscript import parse_script
-from trialboot.core.loaders.grubwords import commands_of
+from trialboot.core.loaders.grub_commands import COMMANDS
+from trialboot.core.loaders.grub_conditions import is_known
+from trialboot.core.loaders.grub_entries import RETRY, EntryMaker, in_doubt
+from trialboot.core.loaders.grub_interpreter import ParsedScript, Run, first_state
+from trialboot.core.loaders.grub_lexer import commands_of
+from trialboot.core.loaders.grub_script import parse_script
 from trialboot.core.loaders.menu import (
     ADMIN_SAVED,
     BOOT_NEXT,
@@ -33,7 +33,7 @@ from trialboot.core.loaders.menu import (
     Menu,
     known_good_of,
 )
-from trialboot.core.loaders.savedentry import ONCE, with_once
+from trialboot.core.loaders.saved_entry import ONCE, with_once
 from trialboot.core.regex import regex
 
 BLOCK_SIZE: Final = 1024

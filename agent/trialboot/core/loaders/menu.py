@@ -1,7 +1,7 @@
 """Finds the entry of a boot menu that the loader would boot next, or that the host itself wants.
 
 Defaults are resolved as the menu's own loader does: GRUB (grub-core/normal/menu.c, also as Fedora
-and RHEL patch it) or systemd-boot (`systemdboot.py`).
+and RHEL patch it) or systemd-boot (`systemd_boot.py`).
 """
 
 import re
@@ -10,8 +10,8 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core import words
-from trialboot.core.bootset import Fingerprint
-from trialboot.core.commandline import word_of
+from trialboot.core.boot_set import Fingerprint
+from trialboot.core.command_line import word_of
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.uki import UnifiedImage

@@ -7,16 +7,16 @@ from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
 from trialboot.core.nextboot.change import Change, Kind, change, ordered
 from trialboot.core.nextboot.facts import Module, Setting
-from trialboot.core.nextboot.firmwarechanges import firmware_asked, firmware_changes
-from trialboot.core.nextboot.kernelconfig import CNI_OPTIONS
-from trialboot.core.nextboot.modulechanges import (
+from trialboot.core.nextboot.firmware_changes import firmware_asked, firmware_changes
+from trialboot.core.nextboot.kernel_config import CNI_OPTIONS
+from trialboot.core.nextboot.module_changes import (
     BUILT_APART,
     dkms_changes,
     driver_changes,
     module_changes,
 )
 from trialboot.core.nextboot.objection import objection_of
-from trialboot.core.nextboot.programchanges import kernel_refused, program_changes
+from trialboot.core.nextboot.program_changes import kernel_refused, program_changes
 from trialboot.core.nextboot.snapshot import BootDetail, OtherChanges, Snapshot
 from trialboot.core.words import Risk
 

@@ -2,12 +2,12 @@
 
 from typing import ClassVar, Final
 
-from trialboot.core.bootset import BootSet
+from trialboot.core.boot_set import BootSet
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, EntryId, Package, Unknown
-from trialboot.core.filetree import Tree
+from trialboot.core.file_tree import Tree
 from trialboot.core.kernel import Kernel
-from trialboot.core.nextboot.bootprograms import BootPrograms, SignedKernels
+from trialboot.core.nextboot.boot_programs import BootPrograms, SignedKernels
 from trialboot.core.nextboot.facts import Dkms, Equipment, Module, ModuleTree, Setting
 from trialboot.core.packages.transaction import Condition
 from trialboot.core.timestamp import Timestamp

@@ -12,7 +12,7 @@ from typing import Final
 
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.packages.change import PackageChange, combined, most_relevant, sides
-from trialboot.core.packages.halfinstalled import half_installed
+from trialboot.core.packages.half_installed import half_installed
 from trialboot.core.packages.note import NOBODY, Note, leader_of, manager_of
 from trialboot.core.packages.transaction import (
     NO_REPORT,

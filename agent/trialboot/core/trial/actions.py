@@ -2,7 +2,7 @@
 
 from typing import ClassVar, TypeAlias
 
-from trialboot.core.bootset import BootSet
+from trialboot.core.boot_set import BootSet
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.trial.node import DesiredState

@@ -2,13 +2,13 @@
 
 from dataclasses import replace
 
-from trialboot.core.bootset import BootSet
+from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import Unknown
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial import drill, guard
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce, Keep, PinKnownGood, Unpin
 from trialboot.core.trial.events import Seen, UnknownForLong
-from trialboot.core.trial.holding import without_ended_hold
+from trialboot.core.trial.hold_expiry import without_ended_hold
 from trialboot.core.trial.values import (
     Choice,
     Decision,

@@ -12,7 +12,7 @@ from dataclasses import replace
 from datetime import datetime
 from typing import Final
 
-from trialboot.core.bootset import BootSet
+from trialboot.core.boot_set import BootSet
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId
 from trialboot.core.timestamp import NEVER, Timestamp

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from trialboot.core.bootset import BootSet
+from trialboot.core.boot_set import BootSet
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial import control, drill, guard
 from trialboot.core.trial.actions import (
@@ -15,8 +15,8 @@ from trialboot.core.trial.actions import (
     Secure,
     Tell,
 )
-from trialboot.core.trial.curing import with_failure
 from trialboot.core.trial.events import BootPartitionFull, Judgement, KeepFailed
+from trialboot.core.trial.retry_after_cni_change import with_failure
 from trialboot.core.trial.values import (
     AT_REST,
     Choice,

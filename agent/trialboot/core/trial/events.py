@@ -2,11 +2,11 @@
 
 from typing import ClassVar, Final, TypeAlias
 
-from trialboot.core.bootset import Fingerprint
+from trialboot.core.boot_set import Fingerprint
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.timestamp import NEVER, Timestamp
-from trialboot.core.trial.bootend import BootEnd
+from trialboot.core.trial.boot_end import BootEnd
 from trialboot.core.trial.values import Choice, Failure
 from trialboot.core.verify.verdict import Verdict
 

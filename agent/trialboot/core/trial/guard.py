@@ -7,7 +7,7 @@ boot set, and a crash before any of our programs starts leads to the previous on
 
 from dataclasses import replace
 
-from trialboot.core.bootset import BootSet
+from trialboot.core.boot_set import BootSet
 from trialboot.core.timestamp import Timestamp, seconds_since
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce, PinKnownGood
 from trialboot.core.trial.events import KeepFailed, Seen

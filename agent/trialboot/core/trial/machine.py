@@ -68,7 +68,6 @@ from trialboot.core.trial import control, drill, probation, requests
 from trialboot.core.trial.actions import Repair, Tell
 from trialboot.core.trial.arming import seen, unknown_for_long
 from trialboot.core.trial.booting import booted
-from trialboot.core.trial.curing import cured
 from trialboot.core.trial.ending import boot_partition_full, judged, keep_failed
 from trialboot.core.trial.events import (
     Allowed,
@@ -91,6 +90,7 @@ from trialboot.core.trial.events import (
     Seen,
     UnknownForLong,
 )
+from trialboot.core.trial.retry_after_cni_change import cured
 from trialboot.core.trial.values import (
     AT_REST,
     Decision,

@@ -11,13 +11,13 @@ but nothing can have changed them either, so a restart boots what the shutdown r
 
 from collections.abc import Collection, Sequence
 
-from trialboot.core.bootset import BootSet, Fingerprint
-from trialboot.core.commandline import plain_command_line, word_of
+from trialboot.core.boot_set import BootSet, Fingerprint
+from trialboot.core.command_line import plain_command_line, word_of
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, EntryId, Unknown
-from trialboot.core.loaders.bootedentry import entries_of, image_of, is_own_start
+from trialboot.core.loaders.booted_entry import entries_of, image_of, is_own_start
 from trialboot.core.loaders.menu import INSTEAD_WORD, KEXEC, KNOWN_GOOD, Menu
-from trialboot.core.loaders.systemdboot import OURS
+from trialboot.core.loaders.systemd_boot import OURS
 from trialboot.core.timestamp import Timestamp
 
 

@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.facts import Unknown
-from trialboot.core.packages.halfinstalled import HalfInstalled, half_installed
+from trialboot.core.packages.half_installed import HalfInstalled, half_installed
 from trialboot.core.trial.drill import CUT_OFF
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.reboot import why_held_back

@@ -11,6 +11,13 @@ from trialboot.core.timestamp import NEVER, Timestamp
 
 TRIAL_BEGINS: Final = "TrialRunning"
 """The reason of the first desired state of each trial."""
+CONDITION: Final = "BootProven"
+CONTROL_PLANE_ROLES: Final = frozenset(
+    {
+        *(f"node-role.kubernetes.io/{role}" for role in ("control-plane", "master", "etcd")),
+        "node.kubernetes.io/microk8s-controlplane",
+    }
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

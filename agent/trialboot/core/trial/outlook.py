@@ -2,7 +2,7 @@
 
 from typing import ClassVar
 
-from trialboot.core.bootset import Fingerprint
+from trialboot.core.boot_set import Fingerprint
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.nextboot.change import Change

@@ -9,10 +9,10 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from trialboot.core.bootset import BootSet, Fingerprint
+from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.timestamp import seconds_since
 from trialboot.core.trial.actions import ForgetOnce, PinKnownGood
-from trialboot.core.trial.bootend import BootEnd, Ending
+from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.ending import condemn, going_back
 from trialboot.core.trial.events import PICKED, Booted, Recalled
 from trialboot.core.trial.guard import without_blessing

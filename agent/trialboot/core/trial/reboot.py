@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Final
 
-from trialboot.core.bootset import BootSet
+from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Kind
 from trialboot.core.trial.outlook import Outlook

@@ -6,7 +6,7 @@ reason, the event changes nothing.
 
 from dataclasses import replace
 
-from trialboot.core.bootset import BootSet
+from trialboot.core.boot_set import BootSet
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import ForgetOnce
 from trialboot.core.trial.drill import CUT_OFF, why_no_drill, why_not_call_off

@@ -12,12 +12,12 @@ entry, which a person must have picked.
 
 from typing import Final
 
-from trialboot.core.bootset import BootSet
-from trialboot.core.commandline import plain_command_line, without_word, word_of
+from trialboot.core.boot_set import BootSet
+from trialboot.core.command_line import plain_command_line, without_word, word_of
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.loaders.bootedentry import entries_of, is_own_start
+from trialboot.core.loaders.booted_entry import entries_of, is_own_start
 from trialboot.core.loaders.menu import BOOT_WORD, KEXEC_WORD, SYSTEMD_BOOT, Menu, next_entry
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Phase

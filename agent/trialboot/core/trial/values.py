@@ -5,7 +5,7 @@ from dataclasses import replace
 from types import MappingProxyType
 from typing import ClassVar, Final
 
-from trialboot.core.bootset import BootSet, Fingerprint
+from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.language import Word

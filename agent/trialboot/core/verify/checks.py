@@ -14,8 +14,8 @@ from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.verify import reach, routing
-from trialboot.core.verify.checkname import CheckName
-from trialboot.core.verify.clusterchecks import cluster_checks, with_implied_readiness
+from trialboot.core.verify.check_name import CheckName
+from trialboot.core.verify.cluster_checks import cluster_checks, with_implied_readiness
 from trialboot.core.verify.comparison import (
     CHANGED,
     Case,
@@ -27,9 +27,9 @@ from trialboot.core.verify.comparison import (
 )
 from trialboot.core.verify.contract import Amendments, Contract, cni_seen, is_named
 from trialboot.core.verify.datapath import pods, roles
-from trialboot.core.verify.earlier import BrokenPromise, follow, keep_undecided
+from trialboot.core.verify.earlier_failures import BrokenPromise, follow, keep_undecided
 from trialboot.core.verify.facts import Network, Observation, or_empty
-from trialboot.core.verify.hostchecks import host_checks
+from trialboot.core.verify.host_checks import host_checks
 from trialboot.core.verify.network_summary import summary_of
 from trialboot.core.verify.promises import MacOrigins, NodeLink, PodPorts, PromisedSysctl
 from trialboot.core.verify.running import agent_check

@@ -13,8 +13,8 @@ from typing import Any, ClassVar, Final
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.verify.checkname import CheckName
-from trialboot.core.verify.clusterpromises import (
+from trialboot.core.verify.check_name import CheckName
+from trialboot.core.verify.cluster_promises import (
     NodeReady,
     Resource,
     RunningPods,
@@ -30,7 +30,7 @@ from trialboot.core.verify.facts import (
     Observation,
     or_empty,
 )
-from trialboot.core.verify.hostpromises import (
+from trialboot.core.verify.host_promises import (
     DeviceDriver,
     HostMount,
     KernelHealth,

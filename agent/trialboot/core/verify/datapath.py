@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 from typing import TypeVar
 
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.checkname import CheckName
+from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.cni import PROFILES, owner_of
 from trialboot.core.verify.comparison import (
     CHANGED,

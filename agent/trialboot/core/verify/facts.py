@@ -5,8 +5,8 @@ from typing import ClassVar, Final, TypeVar
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import ProgramSize, Unknown
 from trialboot.core.language import Word
-from trialboot.core.verify.clusterview import ClusterView
-from trialboot.core.verify.hostfacts import HostState
+from trialboot.core.verify.cluster_view import ClusterView
+from trialboot.core.verify.host_facts import HostState
 from trialboot.core.verify.refusals import RefusalStreak
 
 _T = TypeVar("_T")

@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.dataclass import dataclass
-from trialboot.core.verify.checkname import CheckName
+from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.verdict import (
     NOT_TRIED,
     Check,

@@ -1,8 +1,8 @@
 """Judges the node's pings by those of the last sound boot.
 
 A ping is any packet that asks for an answer: an ICMP echo, a TCP connection or a DNS query.
-`pingplan.py` decides which are sent. Pings are judged in groups, and a group fails only if none of
-its members answers, although known ones did before.
+`ping_plan.py` decides which are sent. Pings are judged in groups, and a group fails only if none
+of its members answers, although known ones did before.
 """
 
 from collections.abc import Iterable, Iterator

@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Final
 
 from trialboot.core.facts import ApiServer, Unknown
-from trialboot.core.verify.checkname import CheckName
+from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.comparison import Case, case_of
 from trialboot.core.verify.contract import Contract
 from trialboot.core.verify.facts import Observation, or_empty

@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Final, TypeVar
 
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.checkname import CheckName
+from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.cni import leads_to_other_nodes
 from trialboot.core.verify.comparison import (
     CHANGED,

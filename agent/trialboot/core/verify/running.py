@@ -6,7 +6,7 @@ from typing import Final
 
 from trialboot.core.facts import Unknown
 from trialboot.core.regex import regex
-from trialboot.core.verify.checkname import CheckName
+from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.cni import (
     DECISIVE,
     HOLDERS,

@@ -6,7 +6,7 @@ from typing import ClassVar, Final, NamedTuple
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import ProgramSize
 from trialboot.core.language import Word
-from trialboot.core.verify.checkname import CheckName
+from trialboot.core.verify.check_name import CheckName
 from trialboot.core.words import Outcome
 
 MAX_REASONS: Final = 12

@@ -31,11 +31,12 @@ from trialboot.core.loaders.efi import (
     free_number,
     is_ours,
 )
-from trialboot.core.loaders.espimages import Image, read_by_firmware
+from trialboot.core.loaders.esp_images import Image, read_by_firmware
 from trialboot.core.loaders.menu import BOOT_NEXT, NOT_STARTED
-from trialboot.host import efivariables
+from trialboot.host import efi_variables
 from trialboot.host.files import make_folder, sync_folder, write_durably
 from trialboot.host.mounts import Mount, mount_of
+from trialboot.loaders.errors import known, naming
 from trialboot.loaders.esps import (
     find_image,
     is_on_array,
@@ -47,7 +48,6 @@ from trialboot.loaders.firmware_entries import read_number, read_numbers, read_o
 from trialboot.loaders.found_disks import read_twin
 from trialboot.loaders.one_shots.own_block import against_partition
 from trialboot.loaders.one_shots.trial_block import ONCE, TrialBlock
-from trialboot.loaders.raising import known, naming
 
 _SOURCE: Final = "trialboot_source"
 """The key that names the folder of the ESP that the copy of GRUB was made from."""
@@ -103,7 +103,7 @@ class BootNext(TrialBlock):
             self.write({ONCE: entry, _SOURCE: image.folder})
             number = self._write_entry(f"/{TRIAL_FOLDER}/{image.files[0]}", partition)
             self._remove_from_order()
-            efivariables.write(self.host, "BootNext", format_number(number))
+            efi_variables.write(self.host, "BootNext", format_number(number))
         if self.pending() != entry:
             raise LoaderError("BootNext does not hold what was written")
 
@@ -111,7 +111,7 @@ class BootNext(TrialBlock):
         """Delete a one-shot: BootNext if it is ours, and the file that names the entry."""
         with naming("BootNext"):
             if self._our_next():
-                efivariables.remove(self.host, "BootNext")
+                efi_variables.remove(self.host, "BootNext")
             self._remove_from_order()
             block = self.host.path(self.place)
             if block.exists():
@@ -123,7 +123,7 @@ class BootNext(TrialBlock):
         self.forget()
         with naming("BootNext"):
             for name in self._own_entries():
-                efivariables.remove(self.host, name)
+                efi_variables.remove(self.host, name)
             copies = [f"{self.own_folder}/{name}" for name in self._copied()]
         self.remove_files(copies)
 
@@ -249,7 +249,7 @@ class BootNext(TrialBlock):
 
     def _own_entries(self) -> dict[str, LoadOption]:
         """Return our entries, by the names of their variables."""
-        options = efivariables.options(self.host).items()
+        options = efi_variables.options(self.host).items()
         return {name: o for name, o in options if isinstance(o, LoadOption) and is_ours(o)}
 
     def why_taken(self) -> str:
@@ -302,7 +302,7 @@ class BootNext(TrialBlock):
         free = known(free_number([*read_options(self.host), *known(read_numbers(self.host))]))
         name = next(iter(self._own_entries()), f"Boot{free:04X}")
         option = LoadOption(description=TRIAL_ENTRY, partition=partition, file=file)
-        efivariables.write(self.host, name, format_option(option))
+        efi_variables.write(self.host, name, format_option(option))
         return int(name.removeprefix("Boot"), 16)
 
     def _remove_from_order(self) -> None:
@@ -313,7 +313,7 @@ class BootNext(TrialBlock):
         ours = {boot_number(name) for name in self._own_entries()}
         kept = [number for number in order if number not in ours]
         if len(kept) != len(order):
-            efivariables.write(self.host, "BootOrder", format_order(kept))
+            efi_variables.write(self.host, "BootOrder", format_order(kept))
 
 
 def _are_same_files(first: Path, second: Path) -> bool:

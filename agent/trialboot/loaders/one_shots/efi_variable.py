@@ -9,10 +9,10 @@ from typing import Final
 
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import EntryId
-from trialboot.core.loaders.systemdboot import LOADER_VENDOR, format_text
-from trialboot.host import efivariables
+from trialboot.core.loaders.systemd_boot import LOADER_VENDOR, format_text
+from trialboot.host import efi_variables
 from trialboot.host.door import Host
-from trialboot.loaders.raising import naming
+from trialboot.loaders.errors import naming
 
 ONE_SHOT: Final = "LoaderEntryOneShot"
 _VENDOR: Final = "9d6a2f0c-53e1-4b7e-8c1f-7c02b1f6a3d4"
@@ -28,19 +28,19 @@ def set_once(host: Host, pattern: str, entry: EntryId) -> None:
     """
     set_variable(host, ONE_SHOT, pattern)
     with naming(_REFUSED.format(_TRACE)):
-        efivariables.write(host, _TRACE, entry.encode(), _VENDOR)
+        efi_variables.write(host, _TRACE, entry.encode(), _VENDOR)
 
 
 def forget_once(host: Host) -> None:
     """Delete the one-shot, then its trace. Raises `LoaderError`."""
     set_variable(host, ONE_SHOT, "")
     with naming(_REFUSED.format(_TRACE)):
-        efivariables.remove(host, _TRACE, _VENDOR)
+        efi_variables.remove(host, _TRACE, _VENDOR)
 
 
 def why_perhaps_lost(host: Host, entry: EntryId) -> str:
     """Return why the one-shot for an entry may never have been booted. Raises `OSError`."""
-    trace = efivariables.read(host, _TRACE, _VENDOR)
+    trace = efi_variables.read(host, _TRACE, _VENDOR)
     lost = "the firmware has lost the variable that was to boot it once"
     return "" if trace == entry.encode() else lost
 
@@ -50,8 +50,8 @@ def set_variable(host: Host, name: str, value: str) -> None:
     try:
         with naming(_REFUSED.format(name)):
             if value:
-                efivariables.write(host, name, format_text(value), LOADER_VENDOR)
+                efi_variables.write(host, name, format_text(value), LOADER_VENDOR)
             else:
-                efivariables.remove(host, name, LOADER_VENDOR)
+                efi_variables.remove(host, name, LOADER_VENDOR)
     except UnicodeEncodeError as error:
         raise LoaderError(f"{name} cannot hold «{value!r}»: it is not text") from error

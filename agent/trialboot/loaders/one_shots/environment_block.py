@@ -5,10 +5,9 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.dataclass import dataclass
-from trialboot.core.doctor.safety import ENVIRONMENT_BLOCK, against_environment_block
 from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import EntryId, Unknown
-from trialboot.core.loaders.grubblock import (
+from trialboot.core.loaders.grub_environment import (
     BlockBefore,
     edit_environment,
     format_block_before,
@@ -17,7 +16,8 @@ from trialboot.core.loaders.grubblock import (
     parse_block_before,
     variables_of,
 )
-from trialboot.core.loaders.savedentry import with_once, without_any_once
+from trialboot.core.loaders.saved_entry import with_once, without_any_once
+from trialboot.core.safety import ENVIRONMENT_BLOCK, against_environment_block
 from trialboot.host.door import Host
 from trialboot.host.files import remove_draft, remove_durably, sync_folder, write_durably
 from trialboot.host.journals import checkpoint_journal, write_block_file
@@ -32,8 +32,8 @@ from trialboot.loaders.boot_files import (
     read_environment,
     read_text,
 )
+from trialboot.loaders.errors import known, naming
 from trialboot.loaders.one_shots.second_block import against_second_block, forget_second_once
-from trialboot.loaders.raising import known, naming
 
 BEFORE: Final = f"{BOOT_SETS}/grubenv-before.json"
 """A copy of the block from before our default replaced the host's."""

@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import ClassVar, Final
 
 from trialboot.config import read_config
-from trialboot.core.commandline import word_of
+from trialboot.core.command_line import word_of
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import ConfigError, HostError, LoaderError
 from trialboot.core.facts import Unknown

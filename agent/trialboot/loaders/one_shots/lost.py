@@ -7,7 +7,7 @@ from trialboot.core.loaders.menu import Carrier
 from trialboot.host.door import Host
 from trialboot.host.files import remove_durably, write_durably
 from trialboot.loaders.boot_files import BOOT_SETS
-from trialboot.loaders.raising import naming
+from trialboot.loaders.errors import naming
 
 LOST_BY: Final = f"{BOOT_SETS}/carriers.lost"
 """One `KIND:FOLDER` per line; the latest loss is last."""

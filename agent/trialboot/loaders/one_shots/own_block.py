@@ -10,9 +10,9 @@ from trialboot.core.loaders.menu import OWN_BLOCK
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
 from trialboot.host.mounts import Mount, device_kind, mount_of, udev_words
+from trialboot.loaders.errors import known
 from trialboot.loaders.found_disks import read_twin
 from trialboot.loaders.one_shots.trial_block import TrialBlock
-from trialboot.loaders.raising import known
 
 _WRITABLE: Final = frozenset({"vfat", "ext2", "ext3", "ext4"})
 """Not xfs: GRUB does not replay its log, and would write to the file's old place."""

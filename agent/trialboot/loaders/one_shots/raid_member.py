@@ -10,9 +10,9 @@ from typing import ClassVar, Final
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.facts import Unknown
-from trialboot.core.formats.smallfat import SmallFat, format_small_fat, parse_small_fat
+from trialboot.core.formats.small_fat import SmallFat, format_small_fat, parse_small_fat
 from trialboot.core.loaders.grub import format_environment
-from trialboot.core.loaders.grubblock import variables_of
+from trialboot.core.loaders.grub_environment import variables_of
 from trialboot.core.loaders.menu import RAID_MEMBER
 from trialboot.core.regex import regex
 from trialboot.host.door import Host
@@ -25,8 +25,8 @@ from trialboot.host.raid import (
     write_boot_sectors,
 )
 from trialboot.loaders.boot_files import GRUB_FOLDER
+from trialboot.loaders.errors import naming
 from trialboot.loaders.one_shots.trial_block import TrialBlock
-from trialboot.loaders.raising import naming
 
 _METADATA: Final = "1.2"
 _BLOCK: Final = 512

@@ -14,17 +14,17 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.grub import Script
-from trialboot.core.loaders.grubblock import (
+from trialboot.core.loaders.grub_environment import (
     SECOND_BLOCK,
     edit_environment,
     sectors_of,
     variables_of,
 )
-from trialboot.core.loaders.savedentry import ONCE
+from trialboot.core.loaders.saved_entry import ONCE
 from trialboot.host.door import Host
 from trialboot.host.mounts import mount_of
 from trialboot.host.sectors import read_sectors, write_sectors
-from trialboot.loaders.raising import naming
+from trialboot.loaders.errors import naming
 
 _NAME: Final = "GRUB's second environment block"
 _NO_CARRIER: Final = (

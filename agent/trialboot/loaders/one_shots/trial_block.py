@@ -17,7 +17,7 @@ from trialboot.host.door import Host
 from trialboot.host.files import make_folder, remove_if_empty, sync_folder, write_durably
 from trialboot.host.journals import checkpoint_journal
 from trialboot.loaders.boot_files import known_mounts, read_block
-from trialboot.loaders.raising import known, naming
+from trialboot.loaders.errors import known, naming
 
 ONCE: Final = "trialboot_once"
 """The key that names the entry; GRUB empties it."""

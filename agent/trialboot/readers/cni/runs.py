@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.clusterview import ClusterView, NodePod, PodContainer
+from trialboot.core.verify.cluster_view import ClusterView, NodePod, PodContainer
 from trialboot.host.door import Host
 from trialboot.host.processes import matching
 from trialboot.readers.cni import pods

@@ -8,8 +8,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.bootset import BootSet
-from trialboot.core.commandline import is_fips
+from trialboot.core.boot_set import BootSet
+from trialboot.core.command_line import is_fips
 from trialboot.core.errors import VaultError
 from trialboot.core.regex import regex
 from trialboot.core.sha256 import sha256

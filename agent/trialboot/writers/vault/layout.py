@@ -8,9 +8,9 @@ import shutil
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.bootset import BootSet, Fingerprint
+from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.errors import VaultError
-from trialboot.host.clibrary import LIBC, checked
+from trialboot.host.c_library import LIBC, checked
 from trialboot.host.door import Host
 from trialboot.host.files import opened
 from trialboot.host.hashes import Cache

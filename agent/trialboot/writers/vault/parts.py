@@ -3,11 +3,11 @@
 from pathlib import Path
 from typing import Final
 
-from trialboot.core.bootset import BootSet, Fingerprint, initrd_identity
+from trialboot.core.boot_set import BootSet, Fingerprint, initrd_identity
 from trialboot.core.errors import VaultError
 from trialboot.core.facts import Unknown
-from trialboot.core.filetree import tree_identity
-from trialboot.core.loaders.keptboot import KeptBoot
+from trialboot.core.file_tree import tree_identity
+from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import BOOT_WORD, FIRMWARE_WORD, MODULES_WORD
 from trialboot.core.words import shown
 from trialboot.host.door import Host

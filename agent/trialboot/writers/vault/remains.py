@@ -4,13 +4,13 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
 
-from trialboot.core.bootset import BootSet, initrd_identity
+from trialboot.core.boot_set import BootSet, initrd_identity
 from trialboot.core.facts import Unknown
-from trialboot.core.filetree import Tree, tree_identity
+from trialboot.core.file_tree import Tree, tree_identity
 from trialboot.host.door import Host
 from trialboot.host.hashes import Cache, cached_sha256, read_tree
 from trialboot.loaders.menu_files import boot_sets
-from trialboot.writers.vault.bootsets import Sources
+from trialboot.writers.vault.boot_sets import Sources
 from trialboot.writers.vault.layout import (
     DEVICETREE,
     KERNEL,
@@ -18,7 +18,7 @@ from trialboot.writers.vault.layout import (
     initrd_names,
     modules_of,
 )
-from trialboot.writers.vault.linkedmodules import is_tree_of
+from trialboot.writers.vault.linked_modules import is_tree_of
 from trialboot.writers.vault.parts import boot_folder, read_manifest
 
 _FIRMWARE, _MODULES = "firmware files", "module tree"

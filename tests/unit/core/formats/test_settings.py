@@ -4,8 +4,8 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from trialboot.core.formats.handwritten import parse_document
 from trialboot.core.formats.settings import fill, flat, read_settings
+from trialboot.core.formats.toml_file import parse_document
 from trialboot.core.language import Word
 
 

@@ -6,7 +6,7 @@ from tests.unit.core.loaders.test_menu import menu_of as grub_menu
 from trialboot.core.architecture import ARCHITECTURES
 from trialboot.core.loaders.bls import EntryFile
 from trialboot.core.loaders.blscfg import blscfg_entries
-from trialboot.core.loaders.systemdboot import Choices, menu_of
+from trialboot.core.loaders.systemd_boot import Choices, menu_of
 
 FILE = "title a\nlinux /l\ninitrd /i\ndevicetree /dtb-6.1\noptions ro\n"
 

@@ -27,7 +27,7 @@ from trialboot.core.loaders.efi import (
     parse_order,
     partition_name,
 )
-from trialboot.core.loaders.espimages import (
+from trialboot.core.loaders.esp_images import (
     Image,
     image_in,
     image_of,

@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 
 from tests.unit.answers import known
 from trialboot.core.facts import Unknown
-from trialboot.core.loaders.bootedentry import entries_of
+from trialboot.core.loaders.booted_entry import entries_of
 from trialboot.core.loaders.extlinux import parse_extlinux
 from trialboot.core.loaders.menu import Menu, next_entry, wanted_entry
 

@@ -14,7 +14,7 @@ from tests.unit.answers import known, why_not
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.bls import EntryFile
-from trialboot.core.loaders.bootedentry import entry_of
+from trialboot.core.loaders.booted_entry import entry_of
 from trialboot.core.loaders.grub import (
     Script,
     format_environment,
@@ -23,7 +23,7 @@ from trialboot.core.loaders.grub import (
     parse_menu,
     sourced_files,
 )
-from trialboot.core.loaders.grubwords import as_command_line, as_script, commands_of
+from trialboot.core.loaders.grub_lexer import as_command_line, as_script, commands_of
 from trialboot.core.loaders.menu import (
     GRUB,
     GRUB_BLS,
@@ -37,7 +37,7 @@ from trialboot.core.loaders.menu import (
     once_of,
     wanted_entry,
 )
-from trialboot.core.loaders.savedentry import with_default as with_saved_default
+from trialboot.core.loaders.saved_entry import with_default as with_saved_default
 
 LOADERS = Path(__file__).parents[2] / "loaders"
 PLAIN = (LOADERS / "debian12-grub.cfg").read_text(encoding="utf-8")

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from tests.unit.answers import known, why_not
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.bls import EntryFile
-from trialboot.core.loaders.bootedentry import entry_of
+from trialboot.core.loaders.booted_entry import entry_of
 from trialboot.core.loaders.grub import Script, parse_menu
 from trialboot.core.loaders.menu import (
     BOOT_NEXT,
@@ -23,7 +23,7 @@ from trialboot.core.loaders.menu import (
     next_entry,
     obstacles,
 )
-from trialboot.core.loaders.savedentry import with_once, without_any_once
+from trialboot.core.loaders.saved_entry import with_once, without_any_once
 
 TIMED = "set timeout=5\n"
 ENTRIES = """

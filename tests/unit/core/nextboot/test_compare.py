@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.filetree import Tree
+from trialboot.core.file_tree import Tree
 from trialboot.core.kernel import Kernel
 from trialboot.core.nextboot.change import Change, Kind, ordered
 from trialboot.core.nextboot.compare import changes, objections

@@ -7,7 +7,7 @@ import pytest
 
 from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import Unknown
-from trialboot.core.filetree import Tree
+from trialboot.core.file_tree import Tree
 from trialboot.core.nextboot.facts import Equipment, Interface, Module, ModuleTree
 from trialboot.core.nextboot.provisional import can_be_provisional
 from trialboot.core.nextboot.snapshot import BootDetail, Snapshot

@@ -7,15 +7,15 @@ from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.trial.actions import Action, Tell
 from trialboot.core.trial.events import Blessed, Booted, Event, Judgement, Seen
-from trialboot.core.trial.history import History, RunningBoot, remember
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.notification import Known, Notification
-from trialboot.core.trial.telling import is_alarmed, notifications
 from trialboot.core.trial.values import Choice, Policy, Trial
-from trialboot.core.verify.checkname import CheckName
+from trialboot.core.verify.check_name import CheckName
 from trialboot.core.verify.verdict import Finding, Verdict, check_of
 from trialboot.core.words import Outcome
+from trialboot.features.history.rules.boots import History, RunningBoot, remember
+from trialboot.features.notify.rules.events import is_alarmed, notifications
+from trialboot.features.notify.rules.notification import Known, Notification
 
 Step: TypeAlias = Choice | Verdict | Policy | Event
 """A boot set boots, a verdict arrives, the policy changes, or any other event happens."""

@@ -7,9 +7,9 @@ from itertools import islice
 from tests.unit.core.trial.model import Model, Step
 from tests.unit.core.trial.world import AT, ORDINARY, SETS, Ability, Family, Nature, World
 from trialboot.core.facts import EntryId
-from trialboot.core.fleet.armed import armed_candidate, still_waits
-from trialboot.core.fleet.board import Asked, Candidate, Claim, Membership, Permission, Waiting
-from trialboot.core.fleet.turn import GoingDown, Move, boots_ours, take_turn
+from trialboot.core.gate.armed import armed_candidate, still_waits
+from trialboot.core.gate.board import Asked, Candidate, Claim, Membership, Permission, Waiting
+from trialboot.core.gate.turn import GoingDown, Move, boots_ours, take_turn
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce
 from trialboot.core.trial.events import FALLBACK, Booted, Event, RolledBack
 from trialboot.core.trial.values import Choice, Decision, Trial

@@ -12,12 +12,12 @@ from tests.fakes.folder import folder_host
 from tests.unit.released.test_records import RECORDS
 from trialboot.core.facts import BootId
 from trialboot.core.trial.events import Booted, Event, Judgement, Seen
-from trialboot.core.trial.history import History, RunningBoot, remember
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Decision, Policy, Trial
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
 from trialboot.core.words import Outcome
+from trialboot.features.history.rules.boots import History, RunningBoot, remember
 from trialboot.writers import store
 
 GOOD_BOOT, BAD_BOOT, BACK_BOOT = map(

@@ -24,7 +24,7 @@ from tests.unit.core.trial.world import (
 from trialboot.core.facts import BootId
 from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.actions import Reboot
-from trialboot.core.trial.bootend import BootEnd, Ending
+from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.events import Booted, Event, Recalled
 from trialboot.core.trial.probation import why_crashed
 from trialboot.core.trial.values import Decision, Trial, guard_of, way_back

@@ -23,12 +23,12 @@ from tests.unit.core.trial.incident import OUTLOOK
 from trialboot.core.record import plain
 from trialboot.core.trial.actions import BootOnce, Reboot
 from trialboot.core.trial.events import Blessed, Retried, Seen
-from trialboot.core.trial.history import last_sound_start
-from trialboot.core.trial.pasttrial import headline, reason_of, trial_at
 from trialboot.core.trial.reboot import why_held_back
 from trialboot.core.trial.values import Policy
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Control, Outcome, Phase
+from trialboot.features.history.rules.boots import last_sound_start
+from trialboot.features.history.rules.past_trial import headline, reason_of, trial_at
 
 NO_DNS = worse_by("no DNS", elsewhere=True)
 NO_CARD_AND_DNS = worse_by("no card", "no DNS")

@@ -28,14 +28,14 @@ from tests.unit.core.trial.test_machine import (
     seen,
     todo_of,
 )
-from trialboot.core.doctor.safety import against_watchdog
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.kernel import Kernel
 from trialboot.core.loaders.menu import BOOT_WORD, KNOWN_GOOD, SYSTEMD_BOOT, Menu
+from trialboot.core.safety import against_watchdog
 from trialboot.core.trial.drill import Order
-from trialboot.core.trial.drillboot import DrillBoot, Reset, against_failure, why_not_fail
+from trialboot.core.trial.drill_boot import DrillBoot, Reset, against_failure, why_not_fail
 from trialboot.core.trial.events import Booted, DrillCalledOff, DrillWanted, Event, RolledBack
-from trialboot.core.trial.giving_back import after
+from trialboot.core.trial.loader_release import after
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.may_reboot import against_reboot
 from trialboot.core.trial.requests import why_not

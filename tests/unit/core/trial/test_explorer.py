@@ -17,18 +17,18 @@ from tests.unit.core.trial.probation_model import ProbationModel
 from tests.unit.core.trial.world import Family
 from tests.unit.core.verify.mutants import mutants_of
 from trialboot.cluster import cordon
-from trialboot.core.fleet import armed, turn
+from trialboot.core.gate import armed, turn
 from trialboot.core.record import parse, plain
 from trialboot.core.trial import (
     arming,
     booting,
-    curing,
     drill,
     ending,
     guard,
     machine,
     marks,
     probation,
+    retry_after_cni_change,
 )
 from trialboot.core.trial.actions import Secure
 from trialboot.core.trial.values import Decision
@@ -71,7 +71,7 @@ LAW: Final = (
     machine,
     booting,
     arming,
-    curing,
+    retry_after_cni_change,
     drill,
     ending,
     marks,

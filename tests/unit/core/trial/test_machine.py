@@ -8,7 +8,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from tests.unit.core.verify.samples import boot_set
-from trialboot.core.bootset import BootSet
+from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.language import assert_never
 from trialboot.core.loaders.menu import KNOWN_GOOD

@@ -8,9 +8,9 @@ import pytest
 from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial import events, giving_back
+from trialboot.core.trial import events, loader_release
 from trialboot.core.trial.actions import BootOnce, ForgetOnce, PinKnownGood, Repair, Secure, Tell
-from trialboot.core.trial.bootend import BootEnd, Ending
+from trialboot.core.trial.boot_end import BootEnd, Ending
 from trialboot.core.trial.guard import seen_again
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import Outlook
@@ -173,7 +173,7 @@ def test_damaged_previous_known_good_is_given_up_instead_of_becoming_the_default
 def test_disarming_deletes_the_one_shot_and_ends_the_probation() -> None:
     decision = step(GUARDED, seen(NEXT), Policy())
     assert kinds(decision) == "ForgetOnce Unpin Tell"
-    assert giving_back.after(decision, 2).trial.probation is None
+    assert loader_release.after(decision, 2).trial.probation is None
 
 
 def test_blessing_the_previous_one_by_hand_leaves_no_way_to_the_new_one() -> None:

@@ -27,14 +27,14 @@ from trialboot.core.trial.actions import (
     Tell,
     Unpin,
 )
-from trialboot.core.trial.bootend import BootEnd
+from trialboot.core.trial.boot_end import BootEnd
 from trialboot.core.trial.events import (
     BootPartitionFull,
     Damaged,
     Event,
     GoesAlone,
 )
-from trialboot.core.trial.giving_back import after
+from trialboot.core.trial.loader_release import after
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.values import Decision, Policy

@@ -22,7 +22,7 @@ from tests.unit.core.verify.samples import (
     rule,
 )
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.clusterview import ClusterView
+from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.facts import (
     Address,
     Agent,
@@ -41,7 +41,7 @@ from trialboot.core.verify.facts import (
     Unit,
     UnitState,
 )
-from trialboot.core.verify.hostfacts import HostState
+from trialboot.core.verify.host_facts import HostState
 from trialboot.core.verify.verdict import Check
 
 BOOT = 3

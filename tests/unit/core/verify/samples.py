@@ -3,7 +3,7 @@
 from dataclasses import replace
 from typing import Any
 
-from trialboot.core.bootset import BootSet
+from trialboot.core.boot_set import BootSet
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.contract import Contract, learn
 from trialboot.core.verify.facts import (

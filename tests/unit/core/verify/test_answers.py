@@ -4,17 +4,14 @@ from dataclasses import replace
 
 from tests.unit.core.verify.samples import ETH0, NETWORK, contract
 from trialboot.core.facts import BootId
-from trialboot.core.verify.checkname import CheckName, about
+from trialboot.core.verify.check_name import CheckName, about
 from trialboot.core.verify.checks import network_checks
 from trialboot.core.verify.comparison import case_of
 from trialboot.core.verify.facts import Gateway, Network, Sysctl, or_empty
 from trialboot.core.verify.judging import Patience, Sample, judge_samples, with_true_answers
-from trialboot.core.verify.loadtest import (
-    Accepted,
-    RefusedProgram,
-)
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict, is_idle
 from trialboot.core.words import Outcome
+from trialboot.features.load_test.rules.result import Accepted, RefusedProgram
 
 HERE, BEFORE = BootId("this"), BootId("before")
 TAKEN, NO = Accepted(), RefusedProgram(program="p", error="E2BIG", log=("too large",))

@@ -18,10 +18,10 @@ import pytest
 from tests.unit.core.verify import (
     test_amendments,
     test_answers,
-    test_earlier,
+    test_earlier_failures,
     test_false_alarms,
-    test_hostchecks,
-    test_hostpromises,
+    test_host_checks,
+    test_host_promises,
     test_incidents,
     test_moves,
     test_moving_addresses,
@@ -35,12 +35,12 @@ from tests.unit.core.verify.mutants import Mutant, mutants_of
 from tests.unit.core.verify.samples import NETDEV, NETWORK, contract, without
 from trialboot.core.verify import (
     checks,
-    clusterchecks,
-    clusterpromises,
+    cluster_checks,
+    cluster_promises,
     comparison,
     datapath,
-    hostchecks,
-    hostpromises,
+    host_checks,
+    host_promises,
     network_summary,
     promises,
     reach,
@@ -58,7 +58,8 @@ pytestmark = pytest.mark.deep
 
 LAW = (
     checks, comparison, contracts, datapath, network_summary, promises, reach, route_summary,
-    routing, running, sysctls, verdict, clusterchecks, clusterpromises, hostchecks, hostpromises,
+    routing, running, sysctls, verdict, cluster_checks, cluster_promises, host_checks,
+    host_promises,
 )  # fmt: skip
 STRIDE = int(os.environ.get("TRIALBOOT_MUTATIONS", "40"))
 LEAST = 1300
@@ -69,9 +70,9 @@ Row = Callable[[], None]
 EQUIVALENT: dict[str, str] = {
     "route_summary.moving_prefixes: one.link in links and one not in virtual -> one not in "
     "virtual": "the same, only slower",
-    "clusterpromises.cluster_promises: 'the API server has no report of this boot' -> ''": "the "
+    "cluster_promises.cluster_promises: 'the API server has no report of this boot' -> ''": "the "
     "reason is not shown: the old lines are kept",
-    "clusterpromises.is_looping: one.restarts >= _LOOP_RESTARTS and one.age is not None and "
+    "cluster_promises.is_looping: one.restarts >= _LOOP_RESTARTS and one.age is not None and "
     "(one.age < _LOOP_SECONDS) -> one.restarts >= _LOOP_RESTARTS and one.age < _LOOP_SECONDS": (
         "it is only called for pods that are up, whose lasting containers all have an age"
     ),
@@ -98,8 +99,8 @@ def _unknown_cni() -> None:
 
 TABLES = (
     test_false_alarms, test_incidents, test_moves, test_reach, test_routes, test_running,
-    test_verdict, test_answers, test_earlier, test_amendments, test_work, test_hostchecks,
-    test_hostpromises, test_moving_addresses,
+    test_verdict, test_answers, test_earlier_failures, test_amendments, test_work,
+    test_host_checks, test_host_promises, test_moving_addresses,
 )  # fmt: skip
 
 

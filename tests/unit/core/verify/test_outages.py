@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.verify.clusterviews import down, pod, unready, view
+from tests.unit.core.verify.cluster_views import down, pod, unready, view
 from tests.unit.core.verify.nodes import CALICO, CILIUM
 from tests.unit.core.verify.stories import WORSE, Story, expected, told, worse
 

@@ -31,7 +31,7 @@ from tests.unit.core.verify.test_false_alarms import (
 from tests.unit.core.verify.test_incidents import NO_CILIUM, REMOTE_FLANNEL
 from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.verify.facts import Gateway, Unit, UnitState
-from trialboot.core.verify.hostpromises import HostMount
+from trialboot.core.verify.host_promises import HostMount
 from trialboot.core.verify.pings import Group, Ping, remembered_pings
 from trialboot.core.verify.proof import Proof, answers_of
 from trialboot.core.verify.reach import (

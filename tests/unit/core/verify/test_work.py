@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.verify.clusterviews import (
+from tests.unit.core.verify.cluster_views import (
     DNS,
     down,
     left_over,
@@ -17,11 +17,11 @@ from tests.unit.core.verify.clusterviews import (
 from tests.unit.core.verify.nodes import CILIUM, Node
 from tests.unit.core.verify.stories import Story, expected, promise, same, told, unsure, worse
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.clusterchecks import as_waiting, cluster_checks, is_poll_due
-from trialboot.core.verify.clusterview import ClusterView, NodePod, PodContainer
+from trialboot.core.verify.cluster_checks import as_waiting, cluster_checks, is_poll_due
+from trialboot.core.verify.cluster_view import ClusterView, NodePod, PodContainer
 from trialboot.core.verify.contract import Amendments, lines_of, with_node
 from trialboot.core.verify.facts import Observation
-from trialboot.core.verify.hostfacts import HostState
+from trialboot.core.verify.host_facts import HostState
 from trialboot.core.verify.verdict import Check, CheckAnswer
 
 CSI, ETCD, APP = pod("csi"), pod("etcd", "static", in_host_network=True), pod("app", "")

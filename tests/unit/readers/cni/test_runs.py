@@ -3,10 +3,10 @@
 from dataclasses import replace
 from pathlib import Path
 
-from tests.unit.core.verify.clusterviews import pod, view
+from tests.unit.core.verify.cluster_views import pod, view
 from tests.unit.readers.cni.nodes import BEGAN, CILIUM, Node, identity, slice_of
 from trialboot.core.facts import Unknown
-from trialboot.core.verify.clusterview import PodContainer
+from trialboot.core.verify.cluster_view import PodContainer
 from trialboot.readers.cni.runs import with_runs
 
 REPORTED = PodContainer(name="main", identity=identity("a"))

@@ -1,0 +1,123 @@
+"""Reads the state, and first asks the daemon to refresh the parts that are too old."""
+
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from functools import partial
+from typing import Any, Final
+
+from trialboot.cli.daemon import call_daemon
+from trialboot.cli.terminal import log
+from trialboot.core.errors import TrialbootError
+from trialboot.core.timestamp import Timestamp, seconds_since
+from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
+from trialboot.core.words import Answer, Phase
+from trialboot.host.door import Host
+from trialboot.report import state_file
+from trialboot.report.daemon_down import is_daemon_away
+
+FRESH: Final = 60.0
+"""Seconds for which a poll of the cluster is not repeated."""
+PATIENCE: Final = 5.0
+"""Seconds to wait for such a poll: the API server may be unreachable."""
+BOARD_PATIENCE: Final = 10.0
+"""The same, for a command whose subject is the board."""
+SNAPSHOT_PATIENCE: Final = 60.0
+"""Seconds to wait for a snapshot. It takes a few, and more on a busy host."""
+_PAUSE: Final = 0.1
+
+
+def read_seen_state(host: Host) -> dict[str, Any]:
+    """Return the state after a poll of the Node object and the board, if that is possible."""
+    read = partial(state_file.read_state, host)
+    _read_after_poll(host, "LookAtNode", read, _node_seen_at)
+    return with_fleet(host, read)
+
+
+def read_latest_state(host: Host) -> dict[str, Any]:
+    """Return the state with the latest change, so that `next` is right just after `apt-get`."""
+    return with_fleet(host, partial(_read_after_snapshot, host))
+
+
+def with_fleet(host: Host, read: Callable[[], dict[str, Any]]) -> dict[str, Any]:
+    """Return the state with the fleet's current answer for a waiting candidate."""
+    return _read_after_poll(host, "LookAtBoard", read, _fleet_asked_at)
+
+
+def look_at_board(host: Host) -> None:
+    """Make the daemon read the rollout board now, even if it has seen none, and wait for that.
+
+    It never raises. Without root, a daemon or an answer in time, the records stay as they were.
+    """
+    began = host.moment()
+    with suppress(TrialbootError):
+        call_daemon(host, "LookAtBoard")
+        until = host.monotonic() + BOARD_PATIENCE
+        while not _has_read_board(host, began) and host.monotonic() < until:
+            host.sleep(_PAUSE)
+
+
+def _has_read_board(host: Host, since: Timestamp) -> bool:
+    """Return whether the board was read at or after a time, and the state file has the result."""
+    if fleet := state_file.read_state(host).get("fleet"):
+        return bool((fleet["at"] or "") >= since)
+    from trialboot.features.fleet.stored_state import read_answer  # noqa: PLC0415  it slows `status`
+
+    asked = read_answer(host)
+    return asked is not None and asked.at >= since and asked.permission.answer is Answer.OFF
+
+
+def _read_after_poll(
+    host: Host,
+    method: str,
+    read: Callable[[], dict[str, Any]],
+    seen_at: Callable[[Mapping[str, Any]], Timestamp | None],
+) -> dict[str, Any]:
+    """Call a daemon method that starts a poll; return the state after it, or the old state.
+
+    `seen_at` returns when the daemon last polled; empty if no poll is needed.
+    """
+    state = read()
+    before = seen_at(state)
+    if not before or seconds_since(before, host.moment()) < FRESH:
+        return state
+    try:
+        call_daemon(host, method)
+    except TrialbootError:
+        return state  # only root may call it, and the daemon may be down
+    until = host.monotonic() + PATIENCE
+    while seen_at(state) == before and host.monotonic() < until:
+        host.sleep(_PAUSE)
+        state = read()
+    return state
+
+
+def _fleet_asked_at(state: Mapping[str, Any]) -> Timestamp | None:
+    """Return when the fleet was asked about the waiting candidate; None if there is none."""
+    fleet = state.get("fleet")
+    waits = fleet and (state["phase"] == Phase.ARMED or fleet.get("return_waits"))
+    return fleet["at"] if fleet and waits else None
+
+
+def _node_seen_at(state: Mapping[str, Any]) -> Timestamp | None:
+    cluster = state["cluster"]
+    # Missing in older states and without a cluster. While a delivery is pending, the daemon
+    # retries by itself.
+    return None if cluster["waiting"] else cluster.get("seen_at")
+
+
+def _read_after_snapshot(host: Host) -> dict[str, Any]:
+    """Return the state once a snapshot includes the latest change, or after a minute.
+
+    It does not wait for a package run to end, because one of the run's hooks may be the caller.
+    """
+    until, is_announced = host.monotonic() + SNAPSHOT_PATIENCE, False
+    while True:
+        state = state_file.read_state(host)
+        outlook = state["next"]  # none while the daemon has just started
+        is_awaited = not outlook or outlook.get("outdated") == NOT_LOOKED_AT
+        if not is_awaited or host.monotonic() >= until or is_daemon_away(host):
+            return state
+        if not is_announced:
+            log("waiting: the next boot is being looked at")
+        is_announced = True
+        host.sleep(_PAUSE)

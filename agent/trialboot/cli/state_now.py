@@ -1,0 +1,50 @@
+"""Reads the state of this host in this process, as the daemon would write it into its file.
+
+It has a file of its own because `next --now` verifies nothing, and saves those imports.
+"""
+
+from typing import Any
+
+from trialboot.config import read_config, read_right_part
+from trialboot.core.trial.may_reboot import against_reboot
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.values import Trial
+from trialboot.features.fleet.stored_state import read_why_no_permission
+from trialboot.host.door import Host
+from trialboot.nextboot.outlook import read_outlook_now
+from trialboot.report import state as report
+from trialboot.writers import store
+
+
+def read_state_now(host: Host) -> dict[str, Any]:
+    """Return the state as it is now, read in this process. Nothing is stored."""
+    trial = store.read_trial(host)
+    outlook = read_outlook_now(host, trial)
+    config = read_config(host)
+    # A FleetLock server is only asked at shutdown.
+    no_permission = "" if config.fleet.lock else read_why_no_permission(host, trial)
+    return state_of_now(host, str(config.mode), trial, outlook, no_permission)
+
+
+def state_of_now(
+    host: Host, mode: str, trial: Trial, outlook: Outlook | None, no_permission: str = ""
+) -> dict[str, Any]:
+    """Return the state with this outlook, as if no package manager ran."""
+    return report.state_of(
+        report.View(
+            at=host.moment(),
+            mode=mode,
+            trial=trial,
+            outlook=outlook,
+            against_reboot=against_reboot(
+                trial,
+                outlook,
+                package_run="",
+                unfinished=False,
+                stale=False,
+                no_permission=no_permission,
+                without_change=read_right_part(host).may_reboot.without_change,
+            ),
+            no_permission=no_permission,
+        )
+    )

@@ -1,0 +1,146 @@
+"""Implements status, next and why, which show what the daemon has written into the state file."""
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from trialboot.cli import refresh
+from trialboot.cli.terminal import Display, log, print_json, print_lines, print_screen
+from trialboot.core.errors import HostError
+from trialboot.core.places import STATE_FILE
+from trialboot.host.door import Host
+from trialboot.report import daemon_down, state_file
+from trialboot.report.layout import Block, Command, Headline, Tone
+from trialboot.report.next_screen import next_screen
+from trialboot.report.progress import read_progress
+from trialboot.report.rows import last_failure
+from trialboot.report.situation import NEEDS_YOU, WAITING, WATCH, Situation
+from trialboot.report.status_screen import status_screen
+from trialboot.report.summary import NOT_KNOWN, level_of, short_line
+
+_UNKNOWN_CHANGE: Final = 2
+_HINT: Final = Command(WATCH, "More:")
+_PAUSE: Final = 1.0
+"""Seconds between two screens of --watch."""
+
+
+def status(
+    host: Host, *, as_json: bool, short: bool, exit_code: bool, watch: bool, verbose: bool = False
+) -> int:
+    """Print the status of this host; with `watch`, until this boot has a verdict."""
+    is_for_people = not (as_json or short)
+    display = Display()
+    try:
+        if watch:
+            _wait_for_verdict(host, display if is_for_people else None, verbose=verbose)
+        polls = is_for_people and not exit_code
+        state = refresh.read_seen_state(host) if polls else state_file.read_state(host)
+    except HostError as error:
+        if exit_code:
+            return _not_known(error, NOT_KNOWN, as_json=as_json)
+        raise
+    age = state_file.age_lines(host, state)
+    if as_json:
+        print_json(state)
+    elif short:
+        print_lines([f"{age[0].rstrip('.')}; {short_line(state)}" if age else short_line(state)])
+    else:
+        display.show(_status_blocks(host, state, verbose=verbose), is_last=True)
+    if not exit_code:
+        return 0
+    return NOT_KNOWN if age else level_of(state)
+
+
+def _status_blocks(host: Host, state: Mapping[str, Any], *, verbose: bool) -> list[Block]:
+    stale = _why_stale(host, state)
+    state = {**state, "verifying": False} if stale else state  # a dead daemon finds no verdict
+    return status_screen(state, read_progress(host, state), verbose=verbose).blocks(stale)
+
+
+def _wait_for_verdict(host: Host, display: Display | None, *, verbose: bool) -> None:
+    """Show the status until this boot has a verdict, or the daemon will not give one."""
+    while not daemon_down.is_daemon_away(host) or daemon_down.is_starting(host):
+        blocks: list[Block] = [Headline(Tone.WARNING, WAITING, "trialbootd is starting")]
+        if host.exists(STATE_FILE):
+            state = state_file.read_state(host)
+            if state["verdict"] and not state_file.age_lines(host, state):
+                return
+            blocks = _status_blocks(host, state, verbose=verbose)
+        if display:
+            display.show([block for block in blocks if block != _HINT])
+        host.sleep(_PAUSE)
+
+
+def following(
+    host: Host, *, as_json: bool, now: bool, exit_code: bool, verbose: bool = False
+) -> int:
+    """Print what the next boot changes."""
+    if now:
+        from trialboot.cli import state_now  # noqa: PLC0415  it loads all readers
+
+        state = state_now.read_state_now(host)
+    else:
+        try:
+            state = refresh.read_latest_state(host)
+        except HostError as error:
+            if exit_code:
+                return _not_known(error, _UNKNOWN_CHANGE, as_json=as_json)
+            raise
+    if as_json:
+        print_json({key: state[key] for key in ("phase", "refused", "next")})
+    else:
+        stale = None if now else _why_stale(host, state)
+        print_screen(next_screen(state, verbose=verbose).blocks(stale))
+    return _change_code(state["next"]) if exit_code else 0
+
+
+def why(host: Host, *, as_json: bool, verbose: bool = False) -> int:
+    """Print the last trial: its cause, its result and its timeline."""
+    from trialboot.report.why_screen import why_screen  # noqa: PLC0415  `status` has to be fast
+
+    state = state_file.read_state(host)
+    if as_json:
+        keys = ("phase", "story", "condemned", "verdict")
+        newer = ("other_packages", "brought", "crashes", "probation")  # not in older states
+        answer = {key: state.get(key) for key in (*keys, *newer)}
+        print_json({**answer, "failure": last_failure(state)})
+    else:
+        stale = _why_stale(host, state)
+        progress = None if stale else read_progress(host, state)
+        print_screen(why_screen(state, progress, verbose=verbose).blocks(stale))
+    return 0
+
+
+def _not_known(error: HostError, code: int, *, as_json: bool) -> int:
+    """Print an error for a caller that has asked for an exit code, and return that code.
+
+    Monitoring shows standard output; a JSON consumer wants nothing but JSON there.
+    """
+    if as_json:
+        log(f"trialboot: {error}")
+    else:
+        print_lines([f"not known: {error}"])
+    return code
+
+
+def _why_stale(host: Host, state: Mapping[str, Any]) -> Situation | None:
+    """Return why the state is out of date; None if the daemon keeps it current."""
+    age = state_file.age_lines(host, state)
+    if not age:
+        return None
+    text = age[0].removesuffix(".")
+    if not daemon_down.is_daemon_away(host) or daemon_down.is_shutting_down(host):
+        return Situation(WAITING, text)
+    if daemon_down.is_starting(host):
+        return Situation(WAITING, "trialbootd is starting")
+    todo = "start it; «journalctl -u trialbootd» says why it stopped"
+    if mistake := daemon_down.mistake_in_configuration(host):
+        todo = f"correct the configuration, then start it: {mistake}"
+    return Situation(NEEDS_YOU, text, todo, daemon_down.START)
+
+
+def _change_code(outlook: Mapping[str, Any] | None) -> int:
+    """Return whether the next boot changes what runs: 0 no, 1 yes (as git-diff(1)), 2 unknown."""
+    if not outlook or outlook.get("outdated"):
+        return _UNKNOWN_CHANGE
+    another: bool | None = outlook.get("boots_another")
+    return _UNKNOWN_CHANGE if another is None else int(another)

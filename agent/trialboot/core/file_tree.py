@@ -1,0 +1,23 @@
+"""Defines the files of a folder, and the hash by which two such trees are compared."""
+
+import hashlib
+
+from trialboot.core.boot_set import ANY_NAME
+from trialboot.core.dataclass import dataclass
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Tree:
+    """The files of a folder: relative path -> SHA-256 of the content, sorted by path."""
+
+    files: tuple[tuple[str, str], ...]
+    newest_change: int = 0
+    """The latest ctime in the tree, in Unix seconds. The mtime comes from the package."""
+    links: tuple[tuple[str, str], ...] = ()
+    """The entries of `files` that are symbolic links, with the text of their target."""
+
+
+def tree_identity(tree: Tree) -> str:
+    """Return one hash over the paths and contents of a tree."""
+    lines = [*map("\0".join, tree.files), ""]
+    return hashlib.sha256("\n".join(lines).encode("utf-8", ANY_NAME)).hexdigest()

@@ -1,0 +1,84 @@
+"""Determines which candidate is armed on this node, and whether the fleet lets a reboot try it."""
+
+from typing import Final
+
+from trialboot.core.facts import Unknown
+from trialboot.core.gate.board import Asked, Candidate, Membership, Waiting
+from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.values import Choice, Decision, Trial, needs_no_permission
+from trialboot.core.words import Phase, shown
+
+IN_VAIN: Final = (
+    "two reboots had their turn and did not try it, so no further one is requested: "
+    "«journalctl -b -1 -t trialboot-take» says why"
+)
+
+
+def armed_candidate(decision: Decision) -> Choice | None:
+    """Return the armed candidate; None if none is, or if the known-good is not pinned."""
+    trial = decision.trial
+    return trial.candidate if trial.phase is Phase.ARMED and trial.pinned else None
+
+
+def candidate_of(outlook: Outlook) -> Candidate | None:
+    """Return `Outlook.wanted` as named in the fleet; None if nothing changes, or if not known."""
+    return Candidate(parts=outlook.parts, like=outlook.like) if outlook.parts else None
+
+
+def armed_since(trial: Trial) -> Timestamp:
+    """Return when the candidate was armed or, failing that, the oldest time in the story."""
+    if trial.candidate is None or not trial.story:
+        return NEVER
+    digits = shown(trial.candidate.boot_set.fingerprint)
+    times = (moment.at for moment in reversed(trial.story) if digits in moment.text)
+    return next(times, trial.story[0].at)
+
+
+def still_waits(
+    trial: Trial, waiting: Waiting | Unknown | None, membership: Membership, *, asks: bool
+) -> bool:
+    """Return whether the armed candidate waits for a reboot with permission.
+
+    It also waits if the `Waiting` record is lost, provided that this node asks the fleet and never
+    had permission for it: no reboot can have tried it, so it must not count as failed. The same
+    holds if the record is damaged, because it is deleted when the boot loader gets the one-shot.
+    """
+    if trial.phase is not Phase.ARMED or trial.candidate is None:
+        return False
+    fingerprint, claim = trial.candidate.boot_set.fingerprint, membership.claim
+    if isinstance(waiting, Unknown) or (waiting and waiting.fingerprint == fingerprint):
+        return True
+    return asks and (claim is None or claim.fingerprint != fingerprint)
+
+
+def armed(trial: Trial) -> Choice | None:
+    """Return the candidate that waits for a reboot; None if none does."""
+    return trial.candidate if trial.phase is Phase.ARMED else None
+
+
+def why_no_permission(trial: Trial, asked: Asked | None, *, seen: bool) -> str:
+    """Return why a reboot would not try the armed candidate; empty if it would, or none is armed.
+
+    `seen` means that this node has seen a board, so a missing answer counts as a refusal. For a
+    node that wants a reboot without a trial, this is why it is not its turn.
+    """
+    if seen and trial.wants_reboot:
+        return _why_no_return(asked)
+    candidate = armed(trial)
+    if candidate is None or not seen or needs_no_permission(trial):
+        return ""
+    if asked is None or not is_answered(candidate, asked):
+        return "the fleet has not been asked yet whether it may be tried"
+    return "" if asked.permission.is_given else asked.permission.why
+
+
+def _why_no_return(asked: Asked | None) -> str:
+    if asked is None or asked.return_turn is None:
+        return "the fleet has not been asked yet whose turn it is to reboot"
+    return "" if asked.return_turn.is_given else asked.return_turn.why
+
+
+def is_answered(candidate: Choice, asked: Asked | None) -> bool:
+    """Return whether the last answer is about this candidate."""
+    return asked is not None and asked.fingerprint == candidate.boot_set.fingerprint

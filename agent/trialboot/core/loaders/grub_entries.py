@@ -1,0 +1,246 @@
+"""Builds menu entries from the items that a run of GRUB's script has added to the menu."""
+
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import field, replace
+from functools import partial
+from typing import Final, NamedTuple, TypeAlias
+
+from trialboot.core.dataclass import dataclass
+from trialboot.core.facts import EntryId
+from trialboot.core.loaders.bls import EntryFile
+from trialboot.core.loaders.blscfg import blscfg_entries
+from trialboot.core.loaders.grub_commands import (
+    ARGUMENTS,
+    DEVICETREE,
+    DISK,
+    DOUBT,
+    HINT,
+    INITRDS,
+    KERNEL,
+)
+from trialboot.core.loaders.grub_interpreter import BOOT_ENTRIES, SUBMENU, Item, Run
+from trialboot.core.loaders.grub_lexer import VARIABLE, as_command_line
+from trialboot.core.loaders.menu import KNOWN_GOOD, TWICE, MenuEntry
+from trialboot.core.regex import regex
+
+_BLS_FOLDERS: Final = frozenset({"", "/loader/entries", "/boot/loader/entries"})
+_UNRESTRICTED: Final = "--unrestricted"
+_USERS: Final = "--users"
+_OPTIONS: Final = frozenset({"--class", "--hotkey", "--id", "--source", _USERS, _UNRESTRICTED})
+_REFUSED: Final = regex("-[hu]+|--(?:help|usage)(?:=.*)?|--unrestricted=.*", re.DOTALL)
+_REST: Final = "${rest}"
+"""The value of `default` inside an entry or submenu: the part that follows its own name."""
+_SECONDS: Final = regex(r"\s*[0-9]", re.ASCII)
+"""A timeout. GRUB waits for a key if the value does not start with a digit, as with `-1`."""
+_HARMLESS: Final = frozenset({"${vt_handoff}", "${trialboot_instead}"})
+"""Variables whose values neither change the boot set nor identify a boot."""
+_ON_ROOT: Final = "(${root})"
+RETRY: Final = "initrdfail"
+"""A function of Ubuntu's 00_header, and the variable that it saves before each start.
+
+It is 1 after a failed start, 2 while a one-shot is repeated; userspace deletes it.
+"""
+
+
+_Start: TypeAlias = Callable[[Mapping[str, str]], Run]
+"""Runs an entry with the variables that GRUB sets for it."""
+
+
+class _Heading(NamedTuple):
+    """The arguments and options that precede the block of an entry or a submenu."""
+
+    words: tuple[str, ...]
+    """Its title, and further arguments."""
+    id: str
+    unrestricted: bool
+
+
+@dataclass(slots=True)
+class EntryMaker:
+    """Builds entries and submenus, and records what is not understood."""
+
+    boot_entries: Sequence[EntryFile] | None
+    has_retries: bool = False
+    """The script has `initrdfail`: Ubuntu's cloud images boot without an initrd first."""
+    entries: list[MenuEntry] = field(default_factory=list)
+    submenus: list[MenuEntry] = field(default_factory=list)
+    uses_boot_entries: bool = False
+    troubles: list[str] = field(default_factory=list)
+    names: set[EntryId] = field(default_factory=set)
+    """The ids of entries and submenus so far."""
+
+    def add(self, run: Run, parent: MenuEntry | None = None) -> None:
+        """Add the items of a run, in the menu itself or in a submenu."""
+        above = parent.place if parent else ()
+        count = 0
+        for item in run.items:
+            if item.kind == BOOT_ENTRIES:
+                found = self._boot_entries(item)
+                for count, entry in enumerate(found, count):  # noqa: B020  keeps counting
+                    name = f"{parent.id}>{entry.id}" if parent else entry.id
+                    self.entries.append(replace(entry, id=EntryId(name), place=(*above, count)))
+                count += bool(found)
+                continue
+            heading = _heading(item.words)
+            if heading is None:
+                continue
+            node = self._node(item, heading, parent, (*above, count))
+            count += 1
+            given = {"chosen": node.id, "default": _REST}
+            if item.kind != SUBMENU:
+                start = partial(run.inside, item, heading.words)
+                self.entries.append(self._loaded(node, start, given, run))
+                continue
+            inner = run.inside(item, heading.words, {**given, "timeout": "0"})
+            if not _SECONDS.match(inner.state.variables["timeout"]):
+                node = replace(node, doubt=node.doubt or f"«{node.title}» waits for a key")
+            # Code that is not understood in a submenu affects only that submenu's entries.
+            self.add(inner, replace(node, perhaps=True) if inner.troubles else node)
+            default = inner.state.variables["default"]
+            self.submenus.append(replace(node, default="" if default == _REST else default or "0"))
+
+    def _node(
+        self, item: Item, heading: _Heading, parent: MenuEntry | None, place: tuple[int, ...]
+    ) -> MenuEntry:
+        own = heading.id.replace(">", ">>")
+        name = EntryId(f"{parent.id}>{own}" if parent else own)
+        doubt = TWICE if name in self.names else ""
+        self.names.add(name)
+        return MenuEntry(
+            id=name,
+            title=heading.words[0],
+            doubt=parent.doubt if parent and parent.doubt else doubt,
+            place=place,
+            unrestricted=heading.unrestricted,
+            perhaps=item.perhaps or (parent is not None and parent.perhaps),
+        )
+
+    def _loaded(
+        self, entry: MenuEntry, start: _Start, given: Mapping[str, str], run: Run
+    ) -> MenuEntry:
+        """Add what an entry loads, and its arguments after a failed boot if they differ."""
+        loaded = _with_files(entry, start(given))
+        # In a submenu GRUB does not see the variable, unless it is exported.
+        if not self.has_retries or loaded.doubt or RETRY not in run.state.variables:
+            return loaded
+        first, again, once = (
+            _with_files(entry, start({**given, RETRY: value})) for value in ("", "1", "2")
+        )
+        if again == first == once:
+            return loaded
+        if first != once or again.kernel != first.kernel or again.arguments == first.arguments:
+            doubt = "after a boot that failed, GRUB starts it with another initrd or command line"
+            return replace(loaded, doubt=doubt)
+        return replace(loaded, again=again.arguments)
+
+    def _boot_entries(self, item: Item) -> Sequence[MenuEntry]:
+        if self.boot_entries is None:
+            self.troubles.append(f"{item.place}: it goes on in another file: «{BOOT_ENTRIES}»")
+            return ()
+        folder = item.variables.get("blsdir", "")
+        if item.words or item.perhaps or folder not in _BLS_FOLDERS:
+            words = " ".join((BOOT_ENTRIES, *item.words))
+            self.troubles.append(
+                f"{item.place}: which boot entries it takes is not known: «{words}»"
+            )
+        if self.uses_boot_entries:
+            return ()
+        self.uses_boot_entries = True
+        return blscfg_entries(self.boot_entries, item.variables)
+
+
+def in_doubt(entries: Sequence[MenuEntry], once: Sequence[MenuEntry]) -> tuple[MenuEntry, ...]:
+    """Put entries in doubt that load something different when they are booted as a one-shot.
+
+    The known-good entry is exempt: its arguments deliberately record how it was reached.
+    """
+    others = {(entry.place, entry.id): _loads(entry) for entry in once}
+    why = "it loads something else when it is booted once"
+    return tuple(
+        entry
+        if entry.doubt
+        or entry.id == KNOWN_GOOD
+        or others.get((entry.place, entry.id)) == _loads(entry)
+        else replace(entry, doubt=why)
+        for entry in entries
+    )
+
+
+def _loads(entry: MenuEntry) -> tuple[object, ...]:
+    files = entry.kernel, entry.initrds, entry.devicetree
+    return *files, entry.arguments, entry.again, entry.disk, entry.doubt
+
+
+def _with_files(entry: MenuEntry, run: Run) -> MenuEntry:
+    """Add what an entry loads: the last kernel, and the initrds after it."""
+    loaded: Mapping[str, str] = run.state.variables
+    kernel = loaded.get(KERNEL, "").removeprefix(_ON_ROOT)
+    words = [word for word in loaded.get(ARGUMENTS, "").split("\0") if word]
+    initrds = [word.removeprefix(_ON_ROOT) for word in loaded.get(INITRDS, "").split("\0") if word]
+    return replace(
+        entry,
+        kernel=kernel,
+        initrds=tuple(initrds),
+        devicetree=loaded.get(DEVICETREE, "").removeprefix(_ON_ROOT),
+        arguments=as_command_line(tuple(words)),
+        disk=loaded.get(DISK, ""),
+        hint=loaded.get(HINT, "").partition("\0")[::2],
+        doubt=entry.doubt or next(_doubts(kernel, words, initrds, run), ""),
+    )
+
+
+def _doubts(kernel: str, words: Sequence[str], initrds: Sequence[str], run: Run) -> Iterator[str]:
+    """Yield why it is not known what an entry loads."""
+    if VARIABLE.search(kernel):
+        yield f"the boot decides which kernel it starts: {kernel}"
+    names = set(VARIABLE.findall(" ".join(words))) - _HARMLESS
+    if names:
+        yield f"what {min(names)} holds among its arguments is not known"
+    if VARIABLE.search("".join(initrds)):
+        yield "the boot decides which initrd it loads"
+    if VARIABLE.search(run.state.variables.get(DEVICETREE, "").removeprefix(_ON_ROOT)):
+        yield "the boot decides which device tree it loads"
+    if doubt := run.state.variables.get(DOUBT):
+        yield doubt
+    yield from run.troubles
+
+
+def _heading(words: Sequence[str]) -> _Heading | None:
+    """Parse the words before a block; None if GRUB rejects them and adds no entry."""
+    arguments, options = _arguments(words)
+    if not arguments or None in options.values():
+        return None
+    is_open = _UNRESTRICTED in options and _USERS not in options
+    return _Heading(tuple(arguments), options.get("--id") or arguments[0], is_open)
+
+
+def _arguments(words: Sequence[str]) -> tuple[list[str], dict[str, str | None]]:
+    """Return arguments and options as grub_arg_parse does; a bad option has the value None.
+
+    A word that is not a known option is an argument, even if it begins with a dash.
+    """
+    rest = [*words][::-1]
+    arguments: list[str] = []
+    options: dict[str, str | None] = {}
+    while rest:
+        word = rest.pop()
+        option, equals, value = word.partition("=")
+        if word == "--":
+            arguments += rest[::-1]
+            break
+        if _REFUSED.fullmatch(word):
+            options[word] = None
+        elif option not in _OPTIONS:
+            arguments.append(word)
+        else:
+            has_value = equals or option == _UNRESTRICTED
+            options[option] = value if has_value else _value_of(option, rest)
+    return arguments, options
+
+
+def _value_of(option: str, rest: list[str]) -> str | None:
+    """Remove the value that follows an option, and return it; None if it is missing."""
+    if rest and not rest[-1].startswith("-"):
+        return rest.pop()
+    return "" if rest and option == _USERS else None

@@ -1,0 +1,142 @@
+"""Edits GRUB's environment block in place, and restores the host's own values in it."""
+
+import json
+import re
+from collections.abc import Mapping
+from typing import Final
+
+from trialboot.core.dataclass import dataclass
+from trialboot.core.facts import Unknown
+from trialboot.core.loaders.grub import (
+    BLOCK_SIZE,
+    format_environment,
+    format_variable,
+    parse_environment,
+)
+from trialboot.core.loaders.menu import ADMIN_SAVED, KNOWN_GOOD
+from trialboot.core.loaders.saved_entry import (
+    FAILED,
+    FALLBACK,
+    ONCE,
+    PREVIOUS,
+    REPEATED,
+    SAVED,
+    without_ours,
+)
+from trialboot.core.regex import regex
+
+SECOND_BLOCK: Final = "env_block"
+"""The variable of grubenv that gives the location of GRUB's second block."""
+_SECTORS: Final = regex(r"(\d{1,12})\+(\d{1,2})", re.ASCII)
+_SECTOR: Final = 512
+_LINE: Final = regex(r"(?:\\[\s\S]|[^\\\n])*\n")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BlockBefore:
+    """The environment block as it was before our default replaced the host's."""
+
+    boot: str
+    """The id of the boot in which it was saved: some variables apply to the next boot only."""
+    block: bytes | None
+    """None if there was no file."""
+
+
+def parse_block_before(text: str) -> BlockBefore | Unknown:
+    """Parse the output of `format_block_before`."""
+    try:
+        record = json.loads(text)
+        block = record["block"]
+        if block is not None:
+            block = block.encode("utf-8", "surrogateescape")
+        return BlockBefore(boot=str(record["boot"]), block=block)
+    except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
+        return Unknown("it is not what trialboot wrote")
+
+
+def format_block_before(before: BlockBefore) -> str:
+    """Return the block as JSON."""
+    block = before.block
+    text = None if block is None else block.decode("utf-8", "surrogateescape")
+    return json.dumps({"boot": before.boot, "block": text}) + "\n"
+
+
+def variables_of(block: bytes) -> dict[str, str]:
+    """Return the variables that GRUB sees in a block: none if the block is invalid."""
+    values = parse_environment(block)
+    return {} if isinstance(values, Unknown) else values
+
+
+def sectors_of(block_list: str) -> tuple[int, int] | Unknown:
+    """Return the offset and size, in bytes, of a GRUB block list such as `512+1`."""
+    match = _SECTORS.fullmatch(block_list)
+    if not match:
+        return Unknown(f"{SECOND_BLOCK}={block_list}: where GRUB has a second block is not known")
+    return int(match[1]) * _SECTOR, int(match[2]) * _SECTOR
+
+
+def has_our_default(values: Mapping[str, str]) -> bool:
+    """Return whether our default has replaced the host's."""
+    return ADMIN_SAVED in values or values.get(SAVED) == KNOWN_GOOD
+
+
+def edit_environment(block: bytes, values: Mapping[str, str]) -> bytes:
+    """Return a block with these variables, keeping its comments, order and size.
+
+    A block that is damaged or too small is rebuilt. Raises `LoaderError` if the variables still do
+    not fit.
+    """
+    present = variables_of(block)
+    if present == dict(values):
+        return block
+    text = block.decode("utf-8", "surrogateescape").rstrip("#")
+    lines = _LINE.findall(text)
+    if isinstance(parse_environment(block), Unknown) or "".join(lines) != text:
+        return format_environment(values)
+    edited, missing = [], dict(values)
+    for line in lines:
+        name, equals, _ = line.partition("=")
+        if line.startswith("#") or (equals and values.get(name) == present[name]):
+            edited.append(line)
+            missing.pop(name, None)
+        elif equals and name in missing:
+            edited.append(format_variable(name, missing.pop(name)))
+    edited += [format_variable(name, value) for name, value in missing.items()]
+    content = "".join(edited).encode("utf-8", "surrogateescape")
+    size = len(block) if len(content) <= len(block) else BLOCK_SIZE
+    return content.ljust(size, b"#") if len(content) <= size else format_environment(values)
+
+
+def given_back(block: bytes, before: BlockBefore | None, boot: str) -> bytes | None:
+    """Return the host's original block plus its later changes; None if no file should exist.
+
+    Without `before`, which older versions did not save, only our variables are removed.
+    """
+    present = variables_of(block)
+    if before is None or not has_our_default(present):
+        return edit_environment(block, without_ours(present))
+    own = before.block or b""
+    values = _restored_values(present, variables_of(own), is_same_boot=before.boot == boot)
+    return None if before.block is None and not values else edit_environment(own, values)
+
+
+def _restored_values(
+    present: Mapping[str, str], own: Mapping[str, str], *, is_same_boot: bool
+) -> dict[str, str]:
+    """Return the variables without ours, and with those that ours displaced.
+
+    Variables that apply to the next boot only are restored only if the host has not rebooted.
+    """
+    values = without_ours(present)
+    if is_same_boot:
+        defaults = (present.get(SAVED), present.get(ADMIN_SAVED))
+        if own.get(PREVIOUS) and defaults == (KNOWN_GOOD, own[PREVIOUS]):
+            values |= {SAVED: own.get(SAVED, ""), PREVIOUS: own[PREVIOUS]}
+        values[FAILED] = values.get(FAILED) or own.get(FAILED, "")
+    for name in (SAVED, ONCE, PREVIOUS, REPEATED, FAILED, FALLBACK):
+        # GRUB leaves a variable empty after it has used it.
+        if not values.get(name) and own.get(name) == "":
+            values[name] = ""
+        elif not values.get(name) and name not in own:
+            values.pop(name, None)
+    return values

@@ -1,0 +1,226 @@
+"""Follows GRUB's chain of files, from the configuration in its image to the menu that it shows.
+
+A small script on the ESP usually looks for a file system and hands over to the menu there. The
+result of a search is represented by its search key, because only the host knows its disks.
+"""
+
+import re
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import field
+from functools import partial
+from typing import Final, NamedTuple, TypeAlias
+
+from trialboot.core.dataclass import dataclass
+from trialboot.core.errors import LoaderError
+from trialboot.core.facts import Unknown
+from trialboot.core.loaders.grub_commands import COMMANDS, searched
+from trialboot.core.loaders.grub_conditions import is_known
+from trialboot.core.loaders.grub_image import BuiltIn
+from trialboot.core.loaders.grub_interpreter import Command, ParsedScript, Run, first_state
+from trialboot.core.loaders.grub_script import parse_script
+from trialboot.core.regex import regex
+
+MENU: Final = "grub.cfg"
+STARTED_FROM: Final = "started-from"
+"""The partition from which the firmware has started GRUB: the ESP."""
+UUID: Final = "UUID"
+LABEL: Final = "label"
+FILE: Final = "file"
+PARTITION: Final = "partition"
+"""A partition given by its number, on the disk from which GRUB was started."""
+
+_MEMDISK: Final = "(memdisk)"
+_MEMDISK_SCRIPT: Final = f"normal {_MEMDISK}"
+"""The first command of Debian's signed images; its script searches the ESP for a menu."""
+_ON_DEVICE: Final = regex(r"\(([^()]*)\)(.*)", re.DOTALL)
+_SAME_DISK: Final = regex(r",(?:gpt|msdos)?([0-9]{1,4})", re.ASCII)
+_FOUND: Final = regex(r"found([0-9]+)", re.ASCII)
+"""Placeholder for the result of a search, by its number."""
+_KINDS: Final[Mapping[str, str]] = {
+    **dict.fromkeys(("--fs-uuid", "-u"), UUID),
+    **dict.fromkeys(("--label", "-l"), LABEL),
+    **dict.fromkeys(("--file", "-f"), FILE),
+}
+_COMMANDS_BY: Final[Mapping[str, str]] = {
+    "search.fs_uuid": UUID,
+    "search.fs_label": LABEL,
+    "search.file": FILE,
+}
+_ROOT: Final = "root"
+
+
+class MenuPlace(NamedTuple):
+    """A file that GRUB reads, and how it finds the file system."""
+
+    by: str
+    """One of the constants above; empty if the file system is only known at boot time."""
+    name: str
+    """The search key: a UUID, a label, a file, or a number."""
+    path: str
+    """From the root of the file system."""
+
+
+class MenuStep(NamedTuple):
+    """A file that GRUB may read next."""
+
+    place: MenuPlace
+    perhaps: bool = False
+    """Whether GRUB tries it is only known at boot time."""
+
+
+Files: TypeAlias = Callable[[str], str | None]
+"""A path on the ESP -> the text of the file there; None without one."""
+
+
+@dataclass(frozen=True, slots=True)
+class Followed:
+    """What a script of GRUB does until it hands over, or shows a menu."""
+
+    steps: tuple[MenuStep, ...]
+    """The files that it hands over to, in the order in which GRUB tries them."""
+    has_menu: bool
+    """It has menu entries of its own."""
+
+
+def first_steps(
+    image: BuiltIn | Unknown, folder: str, files: Files
+) -> tuple[MenuStep, ...] | Unknown:
+    """Return the files in which an image of GRUB looks for its menu, in this order.
+
+    `folder` is the image's folder on the ESP. An unreadable image is assumed to read the file next
+    to it, as the signed images of all distributions do.
+    """
+    beside = MenuPlace(STARTED_FROM, "", f"{folder}/{MENU}")
+    if isinstance(image, Unknown):
+        return (MenuStep(beside),)
+    if image.prefix.startswith(_MEMDISK):
+        return Unknown("the image of GRUB has its menu built in")
+    follower = _Follower(files, folder, image.prefix)
+    if image.script and not image.script.startswith(_MEMDISK_SCRIPT):
+        found = follower.follow(image.script)
+        return found if isinstance(found, Unknown) else (*found.steps, MenuStep(follower.menu))
+    own = follower.menu
+    if own == beside:
+        return (MenuStep(own),)
+    if image.script:
+        return MenuStep(own), MenuStep(beside)
+    # Fedora's and RHEL's GRUB looks next to its image first; others use only their own folder.
+    return MenuStep(beside, perhaps=True), MenuStep(own)
+
+
+def follow(text: str, folder: str, files: Files) -> Followed | Unknown:
+    """Run a script from a folder of the ESP until it hands over to another file."""
+    return _Follower(files, folder, folder).follow(text)
+
+
+@dataclass(slots=True)
+class _Follower:
+    """The path of one GRUB through its scripts."""
+
+    files: Files
+    folder: str
+    """The folder of the script or the image, on the ESP."""
+    prefix: str
+    """GRUB's variable: the folder of its menu and modules."""
+    steps: list[MenuStep] = field(default_factory=list)
+    searches: list[tuple[str, str]] = field(default_factory=list)
+
+    def __post_init__(self) -> None:
+        device, path = _split(self.prefix)
+        same = _SAME_DISK.fullmatch(device)
+        if same:
+            device = self._found(PARTITION, same[1])
+        self.prefix = f"({device or STARTED_FROM}){path or self.folder}"
+
+    @property
+    def menu(self) -> MenuPlace:
+        """The menu that GRUB reads unless a script names another one."""
+        return self._place(f"{self.prefix}/{MENU}", "")
+
+    def follow(self, text: str) -> Followed | Unknown:
+        """Run a script."""
+        here = f"({STARTED_FROM}){self.folder}"
+        state = first_state({}, "efi")
+        state.variables |= {
+            _ROOT: STARTED_FROM,
+            "prefix": self.prefix,
+            "cmdpath": here,
+            "fw_path": here,
+            "config_directory": here,
+        }
+        run = Run(state, self._script, MENU, self._commands())
+        try:
+            run.run(parse_script(text))
+        except LoaderError as error:
+            return Unknown(str(error))
+        self.prefix = run.state.variables["prefix"]
+        return Followed(tuple(self.steps), has_menu=bool(run.items))
+
+    def _commands(self) -> dict[str, Command]:
+        searches = {name: partial(self._search_by, by) for name, by in _COMMANDS_BY.items()}
+        return {
+            **COMMANDS,
+            **searches,
+            "search": self._search,
+            **dict.fromkeys(("configfile", "normal"), self._hand_over),
+            **dict.fromkeys(("source", "."), self._source),
+        }
+
+    # --- files ------------------------------------------------------------------------------
+
+    def _place(self, path: str, root: str) -> MenuPlace:
+        if not is_known(path):
+            return MenuPlace("", "", path)
+        device, rest = _split(path)
+        found = _FOUND.fullmatch(device or root)
+        if found:
+            return MenuPlace(*self.searches[int(found[1])], rest)
+        return MenuPlace(STARTED_FROM if (device or root) == STARTED_FROM else "", "", rest)
+
+    def _script(self, path: str) -> ParsedScript | None:
+        """Return a script on the ESP. Raises `LookupError` for one on another file system."""
+        place = self._place(path, "")
+        if place.by != STARTED_FROM:
+            raise LookupError(path)
+        text = self.files(place.path)
+        return None if text is None else ParsedScript(place.path, parse_script(text))
+
+    def _hand_over(self, run: Run, arguments: Sequence[str]) -> bool | None:
+        """Run `configfile`: GRUB does not return from a menu."""
+        for path in arguments[:1]:
+            place = self._place(path, run.state.variables[_ROOT])
+            self.steps.append(MenuStep(place, perhaps=run.undecided > 0))
+        return None
+
+    def _source(self, run: Run, arguments: Sequence[str]) -> bool | None:
+        """Run `source`: a file on the ESP runs inline; a file elsewhere counts as the menu."""
+        place = self._place("".join(arguments[:1]), run.state.variables[_ROOT])
+        if place.by != STARTED_FROM:
+            return self._hand_over(run, arguments)
+        return COMMANDS["source"](run, (f"({STARTED_FROM}){place.path}",))
+
+    # --- searches ---------------------------------------------------------------------------
+
+    def _search(self, run: Run, arguments: Sequence[str]) -> bool | None:
+        """Run `search`, which finds a file system by UUID, label or file."""
+        by = next((_KINDS[word] for word in arguments if word in _KINDS), "")
+        return self._search_by(by, run, searched(arguments))
+
+    def _search_by(self, by: str, run: Run, arguments: Sequence[str]) -> bool | None:
+        """Run `search.fs_uuid` and similar; the arguments are a name, a variable and hints."""
+        name, variable = (*arguments, "", "")[:2]
+        is_named = by and name and is_known(name)
+        run.assign(variable, self._found(by, name) if is_named else f"${{{variable}}}")
+        return None
+
+    def _found(self, by: str, name: str) -> str:
+        """Return the placeholder for the result of a search; equal searches share one."""
+        if (by, name) not in self.searches:
+            self.searches.append((by, name))
+        return f"found{self.searches.index((by, name))}"
+
+
+def _split(path: str) -> tuple[str, str]:
+    """Split `(device)/path`; the device is empty if none is named."""
+    on_device = _ON_DEVICE.fullmatch(path)
+    return (on_device[1], on_device[2]) if on_device else ("", path)

@@ -1,0 +1,423 @@
+"""Builds systemd-boot's menu, and finds the entry that loader.conf and EFI variables select.
+
+It follows src/boot/boot.c of https://github.com/systemd/systemd. A unified kernel image (type 2)
+that is not understood stays in the menu: if a setting may select it, the result is unknown.
+"""
+
+import json
+import re
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import asdict, replace
+from typing import Final
+
+from trialboot.core.architecture import X86_64
+from trialboot.core.dataclass import dataclass
+from trialboot.core.facts import EntryId, Unknown
+from trialboot.core.loaders.bls import (
+    BootEntry,
+    EntryFile,
+    in_order,
+    is_bad,
+    keys_of,
+    parse_entry,
+    without_tries,
+)
+from trialboot.core.loaders.id_patterns import escape, fits, parse_pattern
+from trialboot.core.loaders.menu import KNOWN_GOOD, SYSTEMD_BOOT, Menu, MenuEntry, known_good_of
+from trialboot.core.loaders.uki import ImageFile
+from trialboot.core.regex import regex
+
+LOADER_VENDOR: Final = "4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"
+"""The vendor GUID of the EFI variables (https://systemd.io/BOOT_LOADER_INTERFACE/)."""
+VARIABLE_LIMIT: Final = 8192
+"""The maximum size of an EFI variable, in bytes."""
+OURS: Final = f"{KNOWN_GOOD}.conf"
+"""The file name of the known-good entry, which systemd-boot also uses as its id."""
+ENTRY_DEFAULT: Final = 1 << 2
+ENTRY_ONE_SHOT: Final = 1 << 3
+ENTRY_PREFERRED: Final = 1 << 19
+"""Bits of LoaderFeatures, each for the support of one variable.
+
+LoaderEntryPreferred exists since version 260, and takes precedence over the default.
+"""
+
+_SAVED: Final = "@saved"
+_TIMEOUT: Final = regex(r"menu-(?:force|hidden|disabled)|[0-9]{1,10}", re.ASCII)
+_WAIT_FOREVER: Final = frozenset({"menu-force", "4294967295"})
+"""The timeouts that make the menu wait for a key; bootctl writes the number."""
+_AUTOMATIC: Final = "auto-"
+"""The id prefix of entries that systemd-boot detects: Windows, a shell, firmware settings."""
+_VERSION: Final = regex(r"systemd-boot (\d{1,4})", re.ASCII)
+_COUNTED_UNTIL, _PLAIN_SINCE = 256, 259
+"""The last version whose ids contain boot counters, and the first whose ids never do.
+
+257 and 258 got the change as a patch (https://github.com/systemd/systemd/pull/38897).
+"""
+_REBOOTS_SINCE: Final = 258
+"""The first version that supports `reboot-on-error` in loader.conf."""
+_YES: Final = frozenset({"yes", "y", "true", "t", "on", "1"})
+_NOT_YES: Final = frozenset({"no", "n", "false", "f", "off", "0", "auto"})
+_PATTERNS_SINCE: Final = 250
+"""The first version that accepts patterns in its variables; older ones need an id."""
+_ATTRIBUTES_SIZE: Final = 4
+_FEATURES_SIZE: Final = 12
+"""The size of LoaderFeatures, in bytes: the attributes and a 64-bit number."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Before:
+    """The host's original settings, which `remove` restores. Each is empty if it was not set."""
+
+    default: str = ""
+    """LoaderEntryDefault."""
+    last: str = ""
+    """LoaderEntryLastBooted: the loader deletes it while a default is set."""
+    preferred: str = ""
+    """LoaderEntryPreferred."""
+
+
+NOTHING_BEFORE: Final = Before()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Choices:
+    """The settings that choose an entry: ids or patterns; empty if not set."""
+
+    file: str = ""
+    """`default` of loader.conf."""
+    default: str = ""
+    """LoaderEntryDefault."""
+    once: str = ""
+    """LoaderEntryOneShot."""
+    last: str = ""
+    """LoaderEntryLastBooted: what `@saved` stands for."""
+    booted: str = ""
+    """LoaderEntrySelected: the entry of this boot."""
+    preferred: str = ""
+    """LoaderEntryPreferred, if supported: it overrides the default, but skips bad entries."""
+    file_preferred: str = ""
+    """`preferred` of loader.conf."""
+    is_counted: bool | None = None
+    """Whether the loader's ids contain boot counters; None if that is not known."""
+    before: Before = NOTHING_BEFORE
+    """Replaces `default`, `last` and `preferred` while those are ours."""
+    waits: str = ""
+    """Why the loader waits at its menu instead of booting by itself; empty if it does not."""
+    architecture: str = X86_64.efi
+    """The EFI architecture name. The loader hides entries for other architectures."""
+
+
+_EITHER: Final = Choices()
+"""Settings for a loader whose ids may or may not contain boot counters."""
+
+
+def parse_variable(raw: bytes) -> str | Unknown:
+    """Parse an EFI variable that holds a string, as efivarfs shows it.
+
+    Four bytes of attributes, then UTF-16LE up to the first NUL
+    (Documentation/filesystems/efivarfs.rst).
+    """
+    if len(raw) < _ATTRIBUTES_SIZE or len(raw) > VARIABLE_LIMIT:
+        return Unknown("its size is invalid for this variable")
+    try:
+        return raw[_ATTRIBUTES_SIZE:].decode("utf-16-le").partition("\0")[0]
+    except UnicodeDecodeError:
+        return Unknown("it is not UTF-16")
+
+
+def format_text(value: str) -> bytes:
+    """Encode a string variable, without attributes. Raises `UnicodeEncodeError`."""
+    return value.encode("utf-16-le") + b"\0\0"
+
+
+def parse_names(raw: bytes) -> tuple[str, ...]:
+    """Parse LoaderEntries: the ids of all entries, each terminated by a NUL."""
+    return tuple(filter(None, raw[_ATTRIBUTES_SIZE:].decode("utf-16-le", "replace").split("\0")))
+
+
+def has_counted_ids(info: str, names: Sequence[str]) -> bool | None:
+    """Return whether a loader's ids contain boot counters; None if that is not known.
+
+    `info` is LoaderInfo, `names` are the ids of LoaderEntries.
+    """
+    version = _VERSION.match(info)
+    if any(name != without_tries(name) for name in names):
+        return True
+    if version is None or _COUNTED_UNTIL < int(version[1]) < _PLAIN_SINCE:
+        return None
+    return int(version[1]) <= _COUNTED_UNTIL
+
+
+def parse_features(raw: bytes) -> int | Unknown:
+    """Parse LoaderFeatures: a 64-bit number after the attributes."""
+    if len(raw) != _FEATURES_SIZE:
+        return Unknown("LoaderFeatures is not eight bytes long")
+    return int.from_bytes(raw[_ATTRIBUTES_SIZE:], "little")
+
+
+def parse_before(text: str) -> Before | Unknown:
+    """Parse the output of `format_before`."""
+    try:
+        record = json.loads(text)
+        default, last = str(record["default"]), str(record["last"])
+        return Before(default=default, last=last, preferred=str(record.get("preferred", "")))
+    except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
+        return Unknown("it is not what trialboot wrote")
+
+
+def format_before(before: Before) -> str:
+    """Return the host's own settings as JSON."""
+    return json.dumps(asdict(before)) + "\n"
+
+
+def known_good_file(release: str, files: Sequence[tuple[str, str]], options: str) -> str:
+    """Return the text of our entry. It sorts first, so it boots if the variables are lost.
+
+    `files` are the keys and paths of the files that it loads; paths are relative to the boot
+    partition. Raises `ValueError` if a line would be parsed differently than it was written.
+    """
+    lines = [
+        ("title", f"trialboot: known-good {release} (kept)"),
+        ("version", release),
+        ("sort-key", "00-trialboot"),
+        *files,
+        ("options", options),
+    ]
+    text = "# Written by trialboot; it is written again when it is changed.\n"
+    text += "".join(f"{key} {value}\n" for key, value in lines)
+    if list(keys_of(text)) != lines:
+        raise ValueError(f"no boot entry can say: {options}")
+    return text
+
+
+def parse_default(text: str, setting: str = "default") -> str:
+    """Return the last value of a setting in loader.conf, ignoring an unknown `@name`."""
+    values = [value for key, value in keys_of(text) if key == setting]
+    known = [v for v in values if not v.startswith("@") or v.lower() == _SAVED]
+    return known[-1] if known else ""
+
+
+def why_it_waits(settings: str, variable: str) -> str:
+    """Return why the loader waits at its menu for a key; empty if it boots by itself.
+
+    `settings` is loader.conf, `variable` is LoaderConfigTimeout, which takes precedence.
+    """
+    written = [value for key, value in keys_of(settings) if key == "timeout"]
+    timeouts = [("loader.conf", value) for value in written if _TIMEOUT.fullmatch(value)]
+    if _TIMEOUT.fullmatch(variable):
+        timeouts.append(("LoaderConfigTimeout", variable))
+    where, timeout = timeouts[-1] if timeouts else ("", "")
+    return (
+        f"{where} says timeout {timeout}: the menu waits for a key"
+        if timeout in _WAIT_FOREVER
+        else ""
+    )
+
+
+def can_reboot_on_error(info: str) -> bool:
+    """Return whether a loader supports the setting `reboot-on-error`. `info` is LoaderInfo."""
+    version = _VERSION.match(info)
+    return version is not None and int(version[1]) >= _REBOOTS_SINCE
+
+
+def reboots_on_error(settings: str) -> bool:
+    """Return whether loader.conf requests a reboot after each entry that cannot be loaded.
+
+    Without that setting, the reboot depends on the tries that the entry has left.
+    """
+    written = [value.lower() for key, value in keys_of(settings) if key == "reboot-on-error"]
+    known = [value for value in written if value in _YES | _NOT_YES]
+    return bool(known) and known[-1] in _YES
+
+
+def image_of(file: EntryFile) -> str:
+    """Return the file that an entry starts, as a path of the host; empty if that is not known.
+
+    systemd-boot hides an entry whose image is missing, so the caller omits such entries.
+    """
+    entry = parse_entry(file)
+    if not isinstance(entry, BootEntry) or entry.kind == "uki-url":
+        return ""
+    return _on_host(entry, entry.image)
+
+
+def menu_of(files: Sequence[EntryFile], images: Sequence[ImageFile], choices: Choices) -> Menu:
+    """Return the menu of the files in `loader/entries` and `EFI/Linux`.
+
+    The position of an unreadable file is unknown, so it is listed first. A setting that may select
+    it is then in doubt, but a setting that names another entry is not.
+    """
+    parsed = [
+        *((file.name, parse_entry(file)) for file in files if _is_shown(file.name, ".conf")),
+        *((file.name, _as_entry(file)) for file in images if _is_shown(file.name, ".efi")),
+    ]
+    known = [entry for _, entry in parsed if isinstance(entry, BootEntry)]
+    placed = in_order(known, is_counted=choices.is_counted is not False)
+    unread = [_unread(name, entry.why) for name, entry in parsed if isinstance(entry, Unknown)]
+    own = {"", choices.architecture}
+    entries = [
+        *(entry for entry in unread if not is_bad(entry.name)),
+        *(_menu_entry(entry) for entry in placed if entry.architecture.lower() in own),
+        *(entry for entry in unread if is_bad(entry.name)),
+        *_automatic(choices),
+    ]
+    single = _with_doubts(_without_duplicates(entries))
+    numbered = [replace(e, place=(n,)) for n, e in enumerate(single)]
+    return _with_choices(numbered, choices)
+
+
+def _without_duplicates(entries: Sequence[MenuEntry]) -> list[MenuEntry]:
+    """Drop each entry that has the same id and loads the same as an earlier one.
+
+    systemd 252's kernel-install writes a file with a new counter next to the blessed one whenever
+    the initrd is rebuilt. Both boot the same boot set.
+    """
+    first: dict[tuple[object, ...], MenuEntry] = {}
+    for entry in entries:
+        loads = (entry.id, entry.files, entry.arguments, entry.image, entry.doubt)
+        first.setdefault(loads, entry)
+    return list(first.values())
+
+
+def _with_doubts(entries: Sequence[MenuEntry]) -> list[MenuEntry]:
+    """Put entries in doubt that differ only in their counters: blessing one may affect another."""
+    times = Counter(entry.id for entry in entries)
+    doubt = "two boot entries have this name but for the counter of tries: remove one"
+    return [replace(e, doubt=e.doubt or doubt) if times[e.id] > 1 else e for e in entries]
+
+
+def _as_entry(file: ImageFile) -> BootEntry | Unknown:
+    """Return the entry that systemd-boot makes from a unified image (`boot_entry_add_type2`)."""
+    image = file.image
+    if isinstance(image, Unknown):
+        return Unknown(f"this unified kernel image is not understood: {image.why}")
+    return BootEntry(
+        name=file.name,
+        folder=file.folder,
+        kind="uki",
+        image=f"EFI/Linux/{file.name}",
+        unified=image,
+        title=image.title,
+        version=image.version,
+        sort_key=image.sort_key,
+        options=image.command_line,
+    )
+
+
+def _is_shown(name: str, ending: str) -> bool:
+    lower = name.lower()
+    return lower.endswith(ending) and not lower.startswith((".", _AUTOMATIC))
+
+
+def _unread(name: str, doubt: str) -> MenuEntry:
+    return MenuEntry(id=_id_of(name), name=name.lower(), title=name, place=(), doubt=doubt)
+
+
+def _id_of(name: str) -> EntryId:
+    """Return an entry's id: its file name without boot counters."""
+    lower = without_tries(name.lower())
+    return KNOWN_GOOD if lower == OURS else EntryId(lower)
+
+
+def _automatic(choices: Choices) -> list[MenuEntry]:
+    before = choices.before
+    asked = (
+        *(choices.once, choices.default, choices.file, choices.preferred, choices.file_preferred),
+        *(before.default, before.preferred),
+    )
+    named = sorted({name.lower() for name in asked if name.lower().startswith(_AUTOMATIC)})
+    return [_unread(name, "only systemd-boot knows whether it finds this entry") for name in named]
+
+
+def _menu_entry(entry: BootEntry) -> MenuEntry:
+    understood = entry.kind == "linux" or entry.unified is not None
+    return MenuEntry(
+        id=_id_of(entry.name),
+        name=entry.name.lower(),
+        title=entry.title or entry.name,
+        place=(),
+        kernel=_on_host(entry, entry.image) if understood else "",
+        initrds=tuple(_on_host(entry, path) for path in entry.initrds),
+        devicetree=_on_host(entry, entry.devicetree) if entry.devicetree else "",
+        arguments=entry.options,
+        image=entry.unified,
+        doubt="" if understood else f"what it starts is not understood yet: {entry.image}",
+    )
+
+
+def _on_host(entry: BootEntry, path: str) -> str:
+    """Return the host's path of a file that an entry names with slashes or backslashes."""
+    return "/".join((entry.folder, path.replace("\\", "/").lstrip("/")))
+
+
+def _with_choices(entries: Sequence[MenuEntry], choices: Choices) -> Menu:
+    """Return the menu, with the settings applied as in `config_select_default_entry`."""
+    booted = [entry.id for entry in entries if entry.id == _id_of(choices.booted)]
+    return Menu(
+        entries=tuple(entries),
+        default_spec=_by_settings(entries, choices),
+        saved=choices.last.lower(),
+        once=_find(entries, choices.once, choices),
+        host_default=_host_default(entries, choices),
+        known_good=known_good_of(entries),
+        loader=SYSTEMD_BOOT,
+        booted="".join(booted[:1]),
+        waits=choices.waits,
+    )
+
+
+def _by_settings(entries: Sequence[MenuEntry], choices: Choices) -> str:
+    """Return the entry that the settings select. A preferred entry is skipped if it is bad."""
+    good = [entry for entry in entries if not is_bad(entry.name)]
+    settings = (
+        *((good, value) for value in (choices.preferred, choices.file_preferred)),
+        *((entries, value) for value in (choices.default, choices.file)),
+    )
+    found = (
+        _find(among, choices.last if value.lower() == _SAVED else value, choices)
+        for among, value in settings
+    )
+    return next(filter(None, found), "")
+
+
+def _host_default(entries: Sequence[MenuEntry], choices: Choices) -> str:
+    """Return the host's own default; empty if neither an entry nor the default is ours."""
+    others = [entry for entry in entries if entry.id != KNOWN_GOOD]
+    is_ours = choices.default.lower() == OURS
+    if len(others) == len(entries) and not is_ours:
+        return ""
+    own = choices
+    if is_ours:
+        own = replace(own, default=choices.before.default, last=choices.before.last)
+    if choices.preferred.lower() == OURS:
+        own = replace(own, preferred=choices.before.preferred)
+    first = others[0].id if others else ""
+    return _by_settings(others, own) or first
+
+
+def pattern_of(entries: Sequence[MenuEntry], entry: MenuEntry, info: str = "") -> str:
+    """Return a pattern that matches an entry whether or not the loader's ids have counters.
+
+    Return the file name instead if the pattern would also match another entry, or if the loader
+    (`info` is LoaderInfo) does not support patterns.
+    """
+    plain, version = without_tries(entry.name), _VERSION.match(info)
+    if plain == entry.name or (version and int(version[1]) < _PATTERNS_SINCE):
+        return entry.name
+    stem, _, ending = plain.rpartition(".")
+    pattern = f"{escape(stem)}*.{ending}"
+    fitting = [known for known in entries if _find([known], pattern, _EITHER)]
+    return pattern if fitting == [entry] else entry.name
+
+
+def _find(entries: Sequence[MenuEntry], pattern: str, choices: Choices) -> str:
+    """Return the first entry whose systemd-boot id matches a pattern; empty if none does."""
+    wanted = parse_pattern(pattern.lower()) if pattern else None
+    if wanted is None:
+        return ""
+    for entry in entries:
+        by_name = choices.is_counted is not False and fits(wanted, entry.name)
+        if by_name or (choices.is_counted is not True and fits(wanted, without_tries(entry.name))):
+            return entry.id
+    return ""

@@ -1,0 +1,122 @@
+"""Compares the firmware that the modules of two boots ask for."""
+
+from collections.abc import Iterator, Mapping
+from typing import Final
+
+from trialboot.core.command_line import word_of
+from trialboot.core.facts import Unknown
+from trialboot.core.nextboot.change import Change, Kind, change
+from trialboot.core.nextboot.facts import Module
+from trialboot.core.nextboot.firmware_files import FirmwareFiles, has_wildcard
+from trialboot.core.nextboot.kernel_config import firmware_endings
+from trialboot.core.nextboot.snapshot import BootDetail
+from trialboot.core.words import Risk
+
+_PATH_OPTION: Final = "firmware_class.path"
+"""The kernel parameter that names a folder to search first."""
+
+
+def firmware_changes(
+    before: BootDetail, after: BootDetail, loaded: tuple[Module, ...] | Unknown
+) -> Iterator[Change]:
+    """Yield the firmware files that differ, and whether this host uses them."""
+    old, new = dict(before.firmware.files), dict(after.firmware.files)
+    differing = sorted({path for path, _ in old.items() ^ new.items()})
+    if not differing:
+        return
+    read_now, read_next = _files_read(before, loaded), _files_read(after, loaded)
+    if isinstance(read_now, Unknown) or isinstance(read_next, Unknown):
+        why = "whether this host uses it is not known"
+        for path in differing:
+            yield change(Kind.FIRMWARE_NOT_KNOWN, path, *_contents(path, old, new, ""), why=why)
+        return
+    # Exact names come last, so that they override wildcard matches.
+    asked_for = sorted(read_now, key=has_wildcard, reverse=True)
+    names = {path: name for name in asked_for for path in read_now[name]}
+    used_next = {path for paths in read_next.values() for path in paths}
+    for path in differing:
+        asked = names.get(path, "")
+        instead = read_next[asked][-1] if asked in read_next and not has_wildcard(asked) else ""
+        contents = _contents(path, old, new, instead)
+        if asked or path in used_next:
+            risk = Risk.DANGER if asked and asked not in read_next else Risk.CAUTION
+            yield change(Kind.FIRMWARE_USED, path, *contents, risk, "this host uses it")
+        else:
+            yield change(Kind.FIRMWARE_UNUSED, path, *contents, Risk.NOTICE)
+
+
+def firmware_asked(
+    before: BootDetail, after: BootDetail, loaded: tuple[Module, ...] | Unknown
+) -> Iterator[Change]:
+    """Yield a change for each loaded module that finds firmware now but none in the next boot.
+
+    Many modules name several versions of a file, and load the newest that exists.
+    """
+    if isinstance(loaded, Unknown):
+        return
+    following = {file.name: file.firmware for file in after.modules.used}
+    endings_differ = _endings(before) != _endings(after)
+    asking = [
+        (module, module.firmware, asked)
+        for module in loaded
+        if (asked := following.get(module.name)) and (endings_differ or asked != module.firmware)
+    ]
+    if not asking:
+        return
+    old, new, unpacked = _files(before), _files(after), _files(after, _endings(before))
+    for module, names, asked in asking:
+        if isinstance(names, Unknown) or not any(map(old.read_for, names)):
+            continue
+        if any(map(new.read_for, asked)):
+            continue
+        why = f"{module.name} of the next kernel asks for it"
+        kind, name, then = Kind.FIRMWARE_MISSING, asked[-1], "missing"
+        if packed := next(filter(unpacked.read_for, asked), ""):
+            name, then = packed, "not readable"
+            why += ", and cannot read the compressed file that is there"
+        if _has_path_option(after):
+            kind, why = Kind.FIRMWARE_NOT_KNOWN, f"{why}; the folder of {_PATH_OPTION} may have it"
+        yield change(kind, name, "read now" if name in names else "not needed", then, why=why)
+
+
+def _contents(
+    path: str, old: Mapping[str, str], new: Mapping[str, str], instead: str
+) -> tuple[str, str]:
+    """Return what a file was and will be; `instead` is the file that the next kernel loads."""
+    if path not in old:
+        return "absent", "new"
+    if path in new:
+        return old[path][:12], new[path][:12]
+    return "there", f"gone, {instead} is taken" if instead else "gone"
+
+
+def _files_read(
+    boot: BootDetail, loaded: tuple[Module, ...] | Unknown
+) -> dict[str, tuple[str, ...]] | Unknown:
+    """Map each name that a loaded module may ask for to the links and the file that are read."""
+    if isinstance(loaded, Unknown):
+        return loaded
+    if _has_path_option(boot):
+        return Unknown(f"{_PATH_OPTION} on the command line names another folder")
+    found: dict[str, tuple[str, ...]] = {}
+    files = _files(boot)
+    for module in loaded:
+        if isinstance(module.firmware, Unknown):
+            return Unknown(f"{module.name}: {module.firmware.why}")
+        for asked in module.firmware:
+            if paths := files.read_for(asked):
+                found[asked] = paths
+    return found
+
+
+def _has_path_option(boot: BootDetail) -> bool:
+    return isinstance(word_of(boot.boot_set.command_line, _PATH_OPTION), str)
+
+
+def _files(boot: BootDetail, endings: tuple[str, ...] = ()) -> FirmwareFiles:
+    return FirmwareFiles(boot.firmware, boot.boot_set.release, endings or _endings(boot))
+
+
+def _endings(boot: BootDetail) -> tuple[str, ...]:
+    """Return the firmware file suffixes that a kernel can read."""
+    return firmware_endings({} if isinstance(boot.options, Unknown) else dict(boot.options))

@@ -1,0 +1,268 @@
+"""Checks that the node can do its work: it is Ready, its pods run, and its resources are there.
+
+Pods and resources also depend on the cluster, which changes all the time. So they can fail only a
+trial, or the known-good's boot that follows it. At rest a loss is a note, and the next contract no
+longer has its line.
+"""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.facts import Unknown
+from trialboot.core.regex import regex
+from trialboot.core.verify.check_name import CheckName
+from trialboot.core.verify.cluster_promises import (
+    NodeReady,
+    Resource,
+    RunningPods,
+    Workload,
+    is_looping,
+    is_up,
+    is_young,
+)
+from trialboot.core.verify.cluster_view import ClusterView, NodePod, PodContainer
+from trialboot.core.verify.contract import Contract, is_named
+from trialboot.core.verify.promises import Promise
+from trialboot.core.verify.verdict import (
+    NOT_TRIED,
+    UNPROMISED,
+    Check,
+    CheckAnswer,
+    Finding,
+    check_of,
+)
+
+CHECKS: Final = (CheckName.NODE, CheckName.WORKLOADS, CheckName.RESOURCES)
+_LACKS_IMAGE: Final = frozenset(
+    {"ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "RegistryUnavailable"}
+)
+"""The kubelet's reasons for a container whose image cannot be pulled."""
+_LACKS_OBJECT: Final = regex(r'^(?:configmap|secret) ".*" not found| find key \S+ in ')
+"""The kubelet's messages for a container whose ConfigMap or Secret is gone or incomplete."""
+RUNTIME_REFUSES: Final = frozenset({"StartError", "RunContainerError", "ContainerCannotRun"})
+"""The kubelet's reasons for a container whose program was never started."""
+_EXITED: Final = "Error"
+"""The kubelet's reason for a program that has started, and has failed by itself."""
+_ENDED: Final = (_EXITED, "Completed", "Unknown")
+_POLL_AT_REST: Final = 30.0
+"""The fewest seconds between two polls outside a trial: a whole fleet may be failing."""
+_STALE: Final = "the kubelet has not reported in this boot"
+_AT_REST: Final = "no change is on trial"
+
+
+def cluster_checks(
+    contract: Contract,
+    view: ClusterView | Unknown | None,
+    *,
+    on_trial: bool,
+    pinned: tuple[str, ...] = (),
+) -> tuple[Check, ...]:
+    """Compare the API server's view with an amended contract; `view` is None if it is not read."""
+    if not isinstance(view, ClusterView):
+        return tuple(_unread(name, contract, view, on_trial=on_trial) for name in CHECKS)
+    node = _node(contract, view)
+    if not view.is_of_this_boot:
+        stale = Unknown(_STALE)
+        return node, *(_unread(name, contract, stale, on_trial=on_trial) for name in CHECKS[1:])
+    strict = ("*",) if on_trial else pinned
+    return node, _workloads(contract, view, strict, pinned), _resources(contract, view, strict)
+
+
+def is_poll_due(
+    view: ClusterView | Unknown | None, last: Sequence[Check], age: float, *, on_trial: bool
+) -> bool:
+    """Return whether a view of this age must be read again; `last` are the checks made with it."""
+    if view is None:
+        return True
+    if not on_trial and age < _POLL_AT_REST:
+        return False
+    if isinstance(view, Unknown) or view.unready or (on_trial and view.is_of_this_boot):
+        return True
+    return any(check.answer is not CheckAnswer.PASS for check in last)
+
+
+def as_waiting(checks: Sequence[Check]) -> tuple[Check, ...]:
+    """Return the checks with pods and resources that are not up marked as merely awaited.
+
+    Packets are sent without waiting for them, because a dead Service may be why they are not up.
+    """
+    return tuple(
+        replace(check, waits=True)
+        if check.name in CHECKS[1:] and check.answer is not CheckAnswer.PASS
+        else check
+        for check in checks
+    )
+
+
+def with_implied_readiness(contract: Contract, view: ClusterView | Unknown | None) -> Contract:
+    """Return the contract with the line «node: Ready» if the Node is known not to be Ready.
+
+    Contracts of 0.3.0 and older lack the line, but none was learned from such a Node.
+    """
+    is_unready = isinstance(view, ClusterView) and view.unready
+    return replace(contract, node_ready=(NodeReady(),)) if is_unready else contract
+
+
+def _unread(name: CheckName, contract: Contract, view: Unknown | None, *, on_trial: bool) -> Check:
+    """Return a check that has nothing to compare with. Only a trial waits for the API server."""
+    if not any(getattr(contract, part) for part in name.parts):
+        return check_of(name, idle=UNPROMISED)
+    if view is None:
+        return check_of(name, idle="«node.enabled» is off")
+    why = f"{name}: {view.why}"
+    if on_trial:
+        return check_of(name, undecided=[why])
+    return replace(check_of(name), untried=(f"{NOT_TRIED}{why}",))
+
+
+def _node(contract: Contract, view: ClusterView) -> Check:
+    if not contract.node_ready:
+        return check_of(CheckName.NODE, idle=UNPROMISED)
+    why = view.unready or ("" if view.is_of_this_boot else _STALE)
+    lost = Finding(NodeReady().subject, f"the Node is not Ready, it was before: {why}")
+    return check_of(CheckName.NODE, [lost] if why else [])
+
+
+def _judge_losses(
+    losses: Sequence[tuple[Promise, str]], strict: tuple[str, ...]
+) -> tuple[list[Finding], list[str]]:
+    """Split losses into failures, for the lines that `strict` names, and notes."""
+    return (
+        [Finding(one.subject, words) for one, words in losses if is_named(one, strict)],
+        [f"{words} ({_AT_REST})" for one, words in losses if not is_named(one, strict)],
+    )
+
+
+def lost_resources(promises: Sequence[Resource], view: ClusterView) -> list[tuple[Promise, str]]:
+    """Return the resources of which fewer are allocatable than promised, each with a sentence."""
+    now = Counter(dict(view.resources))
+    return [
+        (one, f"{now[one.name]} of {one.name} are allocatable, {one.amount} before")
+        for one in promises
+        if now[one.name] < one.amount
+    ]
+
+
+def _resources(contract: Contract, view: ClusterView, strict: tuple[str, ...]) -> Check:
+    losses = lost_resources(contract.resources, view)
+    idle = "" if contract.resources else UNPROMISED
+    return check_of(CheckName.RESOURCES, *_judge_losses(losses, strict), idle=idle)
+
+
+# --- pods ---------------------------------------------------------------------------------------
+
+
+def _workloads(
+    contract: Contract, view: ClusterView, strict: tuple[str, ...], pinned: tuple[str, ...]
+) -> Check:
+    """Check the DaemonSets' and static pods, and that containers start at all."""
+    losses: list[tuple[Promise, str]] = list(_no_container_starts(contract.running_pods, view))
+    excused, young, up = [], [], []
+    for promised in contract.workloads:
+        pods = [pod for pod in view.pods if pod.workload == promised.name]
+        healthy = [pod for pod in pods if is_up(pod) and not is_looping(pod)]
+        if healthy:
+            up.append(promised.name)
+            if all(map(is_young, healthy)) and is_named(promised, strict):
+                young.append(f"{promised.name} has just started")
+        elif any(map(_waits_for_trial, pods)):
+            excused.append(f"{promised.name} waits for the end of the trial")
+        elif (excuse := excuse_for(promised, pods, view)) and not is_named(promised, pinned):
+            excused.append(f"{promised.name} {excuse}")
+        else:
+            losses.append((promised, f"{promised.name} {_fault(pods)}"))
+    failed, notes = _judge_losses(losses, strict)
+    check = check_of(
+        CheckName.WORKLOADS,
+        failed,
+        [*notes, *excused],
+        young,
+        idle="" if contract.workloads or contract.running_pods else UNPROMISED,
+        state=", ".join(up) if "*" in strict else "",
+    )
+    return replace(
+        check,
+        may_recover=bool(young) and not failed,
+        clear=tuple(one.subject for one in failed if _is_refused(one.subject, contract, view)),
+    )
+
+
+def _waits_for_trial(pod: NodePod) -> bool:
+    """Return whether a pod cannot be ready before the verdict, so that waiting would deadlock."""
+    return any(one.is_gate and one.age is not None for one in pod.containers)
+
+
+def excuse_for(promised: Workload, pods: Sequence[NodePod], view: ClusterView) -> str:
+    """Return why it is not this boot's fault that a workload is not up; empty if it may be."""
+    if not pods:
+        return "has no pod on this node any more"
+    if any(pod.revision != promised.revision for pod in pods):
+        return "is not ready, but its image or template has changed"
+    return next((lack for pod in pods if (lack := _lack(pod, view))), "")
+
+
+def _lack(pod: NodePod, view: ClusterView) -> str:
+    """Return what a pod waits for that only others can provide; empty if nothing."""
+    for container in pod.containers:
+        if container.trouble in _LACKS_IMAGE or _LACKS_OBJECT.search(container.message):
+            return f"waits for its image or its configuration ({container.trouble})"
+    # In a small cluster the drain leaves the DNS pods without a node until this trial has ended.
+    is_drained = all(other.workload for other in view.pods)
+    has_no_dns = is_drained and view.dns_service is not None and not view.dns_service.backends
+    has_run = any(one.age is not None or _has_exited(one) for one in pod.containers)
+    needs_dns = has_no_dns and has_run and not pod.in_host_network
+    return "may wait for the cluster's DNS, which has no ready pod" if needs_dns else ""
+
+
+def _has_exited(container: PodContainer) -> bool:
+    """Return whether a container's program ran in this boot, and failed by itself."""
+    return container.has_started and container.last_end == _EXITED
+
+
+def _fault(pods: Sequence[NodePod]) -> str:
+    """Return what is wrong with the pods of a workload, as the end of a sentence."""
+    if not pods:
+        return "has no pod on this node, it had before"
+    pod, *_ = pods
+    if is_up(pod):
+        return "does not stay up, it did before"
+    return f"is not ready, it was before{cause_of(pod)}"
+
+
+def cause_of(pod: NodePod) -> str:
+    """Return the kubelet's words on the first container that does not run, after a colon."""
+    for one in pod.containers:
+        if one.trouble in _ENDED and not one.has_started:  # the last shutdown ended it
+            return f": container {one.name} has not been started in this boot"
+        if one.trouble:
+            return f": container {one.name}: {one.trouble}{one.message and f': {one.message}'}"
+    return ""
+
+
+def _no_container_starts(
+    promises: Sequence[RunningPods], view: ClusterView
+) -> Iterator[tuple[Promise, str]]:
+    """Yield a loss if pods that ran before are still here, and no pod of the pod network runs."""
+    pods = [pod for pod in view.pods if not pod.in_host_network]
+    if any(one.age is not None for pod in pods for one in pod.containers):
+        return
+    for promised in promises:
+        known = [pod for pod in pods if pod.uid in promised.uids and not _lack(pod, view)]
+        if known:
+            words = f"no container of the pod network starts, {len(known)} of its pods ran before"
+            first, *_ = known
+            yield promised, f"{words}: {first.name}{cause_of(first)}"
+
+
+def _is_refused(subject: str, contract: Contract, view: ClusterView) -> bool:
+    """Return whether the runtime could not even start a container that this promise is about."""
+    names = {one.name for one in contract.workloads if one.subject == subject}
+    uids = {uid for one in contract.running_pods if one.subject == subject for uid in one.uids}
+    return any(
+        container.age is None and {container.trouble, container.last_end} & RUNTIME_REFUSES
+        for pod in view.pods
+        if pod.workload in names or pod.uid in uids
+        for container in pod.containers
+    )

@@ -1,0 +1,231 @@
+"""Compares the host's devices, mounts, RAIDs and kernel with the contract.
+
+Outside a trial no change is to blame for a lost driver, mount or member, so the loss is a note,
+and the next contract no longer has the line. A line that the operator pinned always fails.
+"""
+
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
+from enum import Enum, auto
+from functools import partial
+from typing import Final, NamedTuple, TypeVar
+
+from trialboot.core.facts import Unknown
+from trialboot.core.verify.check_name import CheckName
+from trialboot.core.verify.contract import Contract, is_named
+from trialboot.core.verify.host_facts import HostState
+from trialboot.core.verify.host_promises import (
+    KERNEL_FAULTS,
+    KERNEL_WARNINGS,
+    DeviceDriver,
+    HostMount,
+    KernelHealth,
+    RaidMembers,
+    by_model,
+    by_place,
+    pool_of,
+)
+from trialboot.core.verify.promises import Promise
+from trialboot.core.verify.verdict import UNPROMISED, Check, Finding, check_of
+
+_P = TypeVar("_P", bound=Promise)
+_NO_SUBSTITUTE: Final = "nouveau"
+"""It takes a card if `nvidia` is missing, but programs for that driver cannot use it."""
+_SLOW_DEVICES: Final = ("gpu", "accelerator")
+"""Kinds of devices whose driver a service or a pod may load minutes after the boot."""
+
+
+class _Weight(Enum):
+    """What a difference means for a trial."""
+
+    LOST = auto()
+    """The boot has failed, and waiting for long would not help."""
+    MISSING = auto()
+    """The boot has failed, unless it appears by the deadline: a file system check takes time."""
+    AWAITED = auto()
+    """It depends on a pod or a server: the trial waits for it, but never fails by it."""
+    EXCUSED = auto()
+    """Somebody removed it."""
+    HARMLESS = auto()
+    """The promise holds, even if it is pinned."""
+
+
+class _Difference(NamedTuple):
+    promise: Promise
+    weight: _Weight
+    words: str
+
+
+def host_checks(
+    contract: Contract, state: HostState, *, on_trial: bool, pinned: tuple[str, ...]
+) -> tuple[Check, ...]:
+    """Compare one sample of the host with an amended contract: one check for each kind."""
+    check = partial(_check, state=state, on_trial=on_trial, pinned=pinned)
+    return (
+        check(CheckName.DEVICES, contract.devices, _device_differences),
+        check(CheckName.MOUNTS, contract.mounts, _mount_differences),
+        check(CheckName.RAIDS, contract.raids, _raid_differences),
+        _kernel_check(contract.kernel_health, state),
+    )
+
+
+def _check(
+    name: CheckName,
+    promises: Sequence[_P],
+    compare: Callable[[Sequence[_P], HostState], Iterable[_Difference] | Unknown],
+    *,
+    state: HostState,
+    on_trial: bool,
+    pinned: tuple[str, ...],
+) -> Check:
+    if not promises:
+        return check_of(name, idle=UNPROMISED)
+    differences = compare(promises, state)
+    if isinstance(differences, Unknown):
+        return check_of(name, undecided=[f"{name}: {differences.why}"])
+    failed, awaited, notes, clear = [], [], [], []
+    for promise, weight, words in differences:
+        is_pinned = weight is not _Weight.HARMLESS and is_named(promise, pinned)
+        if is_pinned or (on_trial and weight in {_Weight.LOST, _Weight.MISSING}):
+            failed.append(Finding(promise.subject, words))
+            if weight is _Weight.LOST:
+                clear.append(promise.subject)
+        elif on_trial and weight is _Weight.AWAITED:
+            awaited.append(words)
+        else:
+            notes.append(words)
+    return replace(check_of(name, failed, notes, awaited, waits=True), clear=tuple(clear))
+
+
+# --- devices ------------------------------------------------------------------------------------
+
+
+def _device_differences(
+    promises: Sequence[DeviceDriver], state: HostState
+) -> list[_Difference] | Unknown:
+    """Compare devices by model and number, because their addresses may have changed."""
+    if isinstance(state.devices, Unknown):
+        return state.devices
+    present, differences = by_model(state.devices), []
+    for promised in promises:
+        devices, had = present.get(promised.model, []), " or ".join(promised.drivers)
+        useless = {"", _NO_SUBSTITUTE} if "nvidia" in promised.drivers else {""}
+        without = [device for device in devices if device.driver in useless]
+        working = [device.driver for device in devices if device.driver not in useless]
+        name = f"device {promised.model}"
+        if len(working) < promised.count and len(without) > promised.others:
+            places = ", ".join(device.address for device in without)
+            now = " or ".join(sorted({device.driver or "no driver" for device in without}))
+            words = f"{name} at {places} has {now}, had {had}"
+            weight = _Weight.MISSING if promised.model.startswith(_SLOW_DEVICES) else _Weight.LOST
+            if promised.is_from_pod:
+                weight, words = _Weight.AWAITED, f"{words}, which a pod loads"
+        elif len(working) < promised.count:
+            weight = _Weight.EXCUSED
+            words = f"{name}: {promised.count - len(working)} of {promised.count} are gone"
+        elif set(working).isdisjoint(promised.drivers):
+            weight = _Weight.HARMLESS
+            words = f"{name} has {' or '.join(sorted(set(working)))}, had {had}"
+        else:
+            continue
+        differences.append(_Difference(promised, weight, words))
+    return differences
+
+
+# --- mounts -------------------------------------------------------------------------------------
+
+
+def _mount_differences(
+    promises: Sequence[HostMount], state: HostState
+) -> list[_Difference] | Unknown:
+    if isinstance(state.mounts, Unknown):
+        return state.mounts
+    if isinstance(state.boot_mounts, Unknown):
+        return state.boot_mounts
+    present, pools = by_place(state.mounts), {pool_of(mount) for mount in state.mounts}
+    declared = {mount.place: mount.options for mount in state.boot_mounts}
+    differences = []
+    for promised in promises:
+        mount = present.get(promised.place)
+        name = f"file system {promised.place} ({promised.file_system})"
+        if mount is None:
+            weight, why = _weigh_unmounted(promised, promised.place in declared, pools)
+            differences.append(_Difference(promised, weight, f"{name} is not mounted{why}"))
+        elif promised.is_writable and mount.is_read_only:
+            is_wanted = "ro" in declared.get(promised.place, ())
+            weight = _Weight.EXCUSED if is_wanted else _Weight.LOST
+            differences.append(_Difference(promised, weight, f"{name} is read-only, was writable"))
+    return differences
+
+
+def _weigh_unmounted(
+    promised: HostMount,
+    is_declared: bool,  # noqa: FBT001  a fact, not a switch
+    pools: set[str],
+) -> tuple[_Weight, str]:
+    """Return what it means that a file system is not mounted, and the end of the sentence."""
+    if promised.pool:
+        if promised.pool in pools:
+            return _Weight.EXCUSED, f", but other datasets of the pool {promised.pool} are"
+        return _Weight.MISSING, f", nor is any other dataset of the pool {promised.pool}"
+    if not is_declared:
+        return _Weight.EXCUSED, ", and neither /etc/fstab nor a unit asks for it any more"
+    if promised.is_remote:
+        # It stays mounted while its server is down, so the last boot says nothing of the server.
+        return _Weight.AWAITED, "; its server may be down"
+    return _Weight.MISSING, ""
+
+
+# --- RAIDs --------------------------------------------------------------------------------------
+
+
+def _raid_differences(
+    promises: Sequence[RaidMembers], state: HostState
+) -> list[_Difference] | Unknown:
+    if isinstance(state.raids, Unknown):
+        return state.raids
+    if isinstance(state.boot_raids, Unknown):
+        return state.boot_raids
+    present, differences = {array.uuid: array for array in state.raids}, []
+    for promised in promises:
+        array = present.get(promised.uuid)
+        if array is None:
+            weight = _Weight.MISSING
+            words = f"RAID {promised.name} ({promised.level}, {promised.uuid}) is not running"
+            if promised.uuid not in state.boot_raids:  # a script may make a new one at each boot
+                weight, words = _Weight.EXCUSED, f"{words}, and mdadm.conf does not list it"
+        elif len(array.in_sync) < min(promised.count, array.size):
+            weight = _Weight.LOST
+            words = (
+                f"RAID {array.name} ({array.level}) has {len(array.in_sync)} of {array.size} "
+                f"members in sync ({', '.join(array.in_sync) or 'none'}), had {promised.count}"
+            )
+            if array.is_rebuilding:
+                weight, words = _Weight.HARMLESS, f"{words}; it is being rebuilt"
+        else:
+            continue
+        differences.append(_Difference(promised, weight, words))
+    return differences
+
+
+# --- the kernel ---------------------------------------------------------------------------------
+
+
+def _kernel_check(promises: Sequence[KernelHealth], state: HostState) -> Check:
+    """Fail on a fault that the last good boot did not have, in a trial or not: it never heals."""
+    if not promises or not state.kernel:
+        return check_of(CheckName.KERNEL, idle=UNPROMISED)
+    if isinstance(state.kernel, Unknown):
+        return check_of(CheckName.KERNEL, undecided=[f"kernel: {state.kernel.why}"])
+    promised = {promise.fault: promise for promise in promises}
+    failed, notes = [], []
+    for event in (*KERNEL_FAULTS, *KERNEL_WARNINGS):
+        if evidence := event.evidence(state.kernel):
+            words = (
+                f"kernel {event.name} in this boot ({', '.join(evidence)}): see «journalctl -k»"
+            )
+            if event.name in promised:
+                failed.append(Finding(promised[event.name].subject, words))
+            else:
+                notes.append(words)
+    return check_of(CheckName.KERNEL, failed, notes, conclusive=bool(failed))

@@ -1,0 +1,390 @@
+"""Decides which pings a node sends, and turns their errors into results.
+
+Each address comes from the cluster, or from the node's own files and routes.
+"""
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.dataclass import dataclass
+from trialboot.core.facts import Unknown
+from trialboot.core.verify.cluster_view import ClusterView, Service
+from trialboot.core.verify.contract import is_line_named
+from trialboot.core.verify.facts import Network
+from trialboot.core.verify.peers import (
+    Peer,
+    addresses_of,
+    bridge_ends,
+    default_gateways,
+    is_usable,
+    mtu_towards,
+    pod_network_addresses,
+    tunnel_ends,
+)
+from trialboot.core.verify.pings import FAMILIES, Group, Ping, grouped, known_names, subject_of
+from trialboot.core.verify.proof import Means, Way
+from trialboot.core.verify.verdict import NOT_TRIED
+
+MAX_MEMBERS: Final = 32
+"""The maximum number of pods that are pinged, and likewise of other nodes."""
+_MAX_FULL_SIZE: Final = 8
+"""The maximum number of nodes that get a packet of the full MTU."""
+_MAX_DNS_PODS: Final = 4
+_MAX_PACKET_BYTES: Final = 65535
+_FLOWS: Final = 3
+"""Flows to a Service at once: each may go to another backend, which may be down."""
+_DNS_PODS: Final = "DNS pods"
+"""A name that all DNS pods on other nodes share, because they move between nodes."""
+_ANY_POD, _REMOTE_POD = "from any pod", "from a pod on another node"
+"""Where the DNS has answered from. A network policy may let a node reach only its own pods."""
+_AT: Final = " at "
+"""Separates a node from the size in the name of a full-size ping."""
+_NOT_TRIED_WITHOUT: Final = {
+    Group.NODES: "no address in another node's pod network is known",
+    Group.FULL_SIZE: "no other node answers a small ping",
+    Group.EGRESS: "this node has no address in the pod network, or nothing outside answers it",
+}
+"""Why a group has no result. The check `pods` reports a node without pods."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PingOrder:
+    """What a verification asks of the pings."""
+
+    api: Service | None = None
+    """The API server's Service, if the server answers and the Service has a ready backend."""
+    dns: Service | None = None
+    """The Service of the cluster's DNS, likewise."""
+    ignore: tuple[str, ...] = ()
+    """The operator's patterns. A group that they name is not pinged."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LocalPod:
+    """A pod of this node."""
+
+    addresses: tuple[str, ...]
+    programs: tuple[str, ...]
+    endpoint: str = ""
+    """The name of its link if it is the CNI's own endpoint. Only such a pod sends pings."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Surroundings:
+    """What the node itself knows about where pings can go."""
+
+    network: Network
+    pods: tuple[LocalPod, ...] = ()
+    nodes: tuple[Peer, ...] = ()
+    """The nodes that the CNI lists in its own files. This node may be among them."""
+    before: tuple[str, ...] = ()
+    """What answered on the last sound boot."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PlannedPing:
+    """One member of a group. It has answered if any of its ways works."""
+
+    group: Group
+    names: tuple[str, ...]
+    ways: tuple[Way, ...]
+    control: tuple[Way, ...] = ()
+    """Plain packets from the node to the same host. If they are lost too, there is no result."""
+    sender: str = ""
+    """The CNI's endpoint that sends the ways; empty for the node itself."""
+    proves: tuple[tuple[str, tuple[Way, ...]], ...] = ()
+    """More names, each of which applies if the ping and one of these ways are answered."""
+
+
+Errors = Mapping[tuple[str, Way], str]
+"""The error of each way by its sender; empty if it was answered, missing if it was not sent."""
+
+
+def order_of(cluster: ClusterView | Unknown | None, ignore: tuple[str, ...]) -> PingOrder:
+    """Return the order for the pings, with the Services that can be expected to answer."""
+    if not isinstance(cluster, ClusterView):
+        return PingOrder(ignore=ignore)
+    api, dns = (
+        service if service and service.backends and is_usable(service.address) else None
+        for service in (cluster.api_service, cluster.dns_service)
+    )
+    return PingOrder(api=api, dns=dns, ignore=ignore)
+
+
+def untried_groups(
+    pings: Iterable[Ping],
+    cluster: ClusterView | Unknown | None,
+    before: tuple[str, ...],
+    ignore: tuple[str, ...],
+) -> Iterator[str]:
+    """Yield a sentence for each group that answered before, and has no result now."""
+    tried = grouped(pings)
+    for group, why in {**_NOT_TRIED_WITHOUT, **_why_no_services(cluster)}.items():
+        for family in FAMILIES:
+            if _is_owed(group, family, before, ignore) and (group, family) not in tried:
+                yield f"{NOT_TRIED}{subject_of(group, family)}, because {why}"
+
+
+def awaits_dns_pods(
+    cluster: ClusterView | Unknown | None, before: tuple[str, ...], ignore: tuple[str, ...]
+) -> bool:
+    """Return whether the DNS is owed and has no ready pod, while pods of this node still start.
+
+    They may be the DNS pods. A drained node does not wait, because none can start there.
+    """
+    if not isinstance(cluster, ClusterView) or Group.DNS not in _why_no_services(cluster):
+        return False
+    is_starting = any(not (pod.is_ready or pod.in_host_network) for pod in cluster.pods)
+    return is_starting and any(_is_owed(Group.DNS, one, before, ignore) for one in FAMILIES)
+
+
+def _is_owed(group: Group, family: str, before: tuple[str, ...], ignore: tuple[str, ...]) -> bool:
+    is_ignored = is_line_named(subject_of(group, family), ignore)
+    return bool(known_names(before, group, family)) and not is_ignored
+
+
+def _why_no_services(cluster: ClusterView | Unknown | None) -> dict[Group, str]:
+    """Return why a Service cannot be tried. One that was deleted is not owed any more."""
+    if cluster is None:
+        return {}
+    if isinstance(cluster, Unknown):
+        return dict.fromkeys((Group.API, Group.DNS), "the API server does not answer")
+    services = {Group.API: cluster.api_service, Group.DNS: cluster.dns_service}
+    return {
+        group: "it has no ready backend"
+        for group, service in services.items()
+        if service and not service.backends
+    }
+
+
+def plan_pings(order: PingOrder, around: Surroundings) -> tuple[PlannedPing, ...]:
+    """Return all pings that the node sends."""
+    planned = [
+        PlannedPing(group=Group.PODS, names=pod.programs, ways=(_echo(address),))
+        for pod in around.pods[:MAX_MEMBERS]
+        for address in pod.addresses
+    ]
+    dns_pods = _remote_dns_pods(order.dns, around)
+    for family in FAMILIES:
+        nodes = _other_nodes(order, around, dns_pods, family)
+        planned += (*nodes, *_full_size(nodes, around, family), *_egress(order, around, family))
+    if order.api:
+        ways = _flows(Means.CONNECT, order.api)
+        planned.append(PlannedPing(group=Group.API, names=("connects",), ways=ways))
+    if order.dns:
+        planned.append(_dns(order.dns, dns_pods))
+    return tuple(
+        ping
+        for ping in planned
+        if not is_line_named(subject_of(ping.group, _family_of(ping)), order.ignore)
+    )
+
+
+def ways_by_sender(plan: Iterable[PlannedPing]) -> dict[str, list[Way]]:
+    """Return what each sender has to try, each way once. The node itself is the empty sender."""
+    ways: dict[str, list[Way]] = {}
+    for ping in plan:
+        ways.setdefault("", []).extend(ping.control)
+        ways.setdefault(ping.sender, []).extend(ping.ways)
+        ways[ping.sender].extend(way for _, more in ping.proves for way in more)
+    return {sender: list(dict.fromkeys(own)) for sender, own in ways.items()}
+
+
+def results_of(plan: Iterable[PlannedPing], errors: Errors) -> tuple[Ping, ...]:
+    """Return the results of the pings that were sent, and whose control was answered."""
+
+    def works(sender: str, ways: Iterable[Way]) -> bool:
+        return any(errors.get((sender, way)) == "" for way in ways)
+
+    valid = [
+        ping
+        for ping in plan
+        if (ping.sender, ping.ways[0]) in errors and (not ping.control or works("", ping.control))
+    ]
+    results = []
+    for ping in _without_fallbacks(valid):
+        answered = works(ping.sender, ping.ways)
+        proven = (name for name, ways in ping.proves if answered and works(ping.sender, ways))
+        results.append(
+            Ping(
+                group=ping.group,
+                family=_family_of(ping),
+                names=(*ping.names, *proven),
+                answered=answered,
+                why="" if answered else _error_of(ping, errors),
+            )
+        )
+    return tuple(results)
+
+
+def _without_fallbacks(plan: Sequence[PlannedPing]) -> Iterator[PlannedPing]:
+    """Yield the pings, but those for the egress only for its first target in each family.
+
+    The API server may know a route to the pod network, and would hide a loss at the gateway.
+    """
+    first: dict[str, tuple[Way, ...]] = {}
+    for ping in plan:
+        is_egress = ping.group is Group.EGRESS
+        if not is_egress or first.setdefault(_family_of(ping), ping.control) == ping.control:
+            yield ping
+
+
+def _error_of(ping: PlannedPing, errors: Errors) -> str:
+    way = ping.ways[0]
+    error = errors[ping.sender, way]
+    if ping.group is Group.EGRESS:
+        return f"{ping.names[0]} {way.address}: {error}"
+    return f"{way.address} port {way.port}: {error}" if way.port else ""
+
+
+# --- other nodes --------------------------------------------------------------------------------
+
+
+def _other_nodes(
+    order: PingOrder, around: Surroundings, dns_pods: Sequence[Peer], family: str
+) -> list[PlannedPing]:
+    """Return a ping for each node that routes or the CNI name, and for each remote DNS pod."""
+    network, own = around.network, _local_addresses(around)
+    known = known_names(around.before, Group.NODES, family)
+    ends = (*tunnel_ends(network), *bridge_ends(network, known))
+    peers = [
+        *(Peer(name=address, addresses=(address,)) for address in ends),
+        *(node for node in around.nodes if own and own.isdisjoint(node.addresses)),
+    ]
+    planned = [
+        PlannedPing(group=Group.NODES, names=(peer.name,), ways=tuple(map(_echo, addresses)))
+        for peer in sorted(peers, key=lambda peer: (peer.name not in known, peer.name))
+        if (addresses := _of_family(peer.addresses, family))
+    ][:MAX_MEMBERS]
+    if order.dns:
+        planned += (
+            PlannedPing(
+                group=Group.NODES,
+                names=(pod.name, _DNS_PODS),
+                ways=(_echo(address), _query(address, order.dns)),  # a policy may allow only this
+            )
+            for pod in dns_pods[:_MAX_DNS_PODS]
+            for address in _of_family(pod.addresses, family)
+        )
+    return planned
+
+
+def _full_size(
+    nodes: Sequence[PlannedPing], around: Surroundings, family: str
+) -> Iterator[PlannedPing]:
+    """Yield a ping of the full MTU for some nodes, never smaller than one that answered before.
+
+    If the MTU has shrunk, the request leaves in fragments. The answer then arrives only if the
+    other node has the smaller MTU too, or if this node still accepts the large frames.
+    """
+    earlier = (
+        name.rpartition(_AT) for name in known_names(around.before, Group.FULL_SIZE, family)
+    )
+    sizes = {node: int(size) for node, _, size in earlier if size.isdecimal()}
+    for node in sorted(nodes, key=lambda node: node.names[0] not in sizes)[:_MAX_FULL_SIZE]:
+        name, small = node.names[0], tuple(way for way in node.ways if way.means is Means.ECHO)
+        mtu = mtu_towards(around.network, small[0].address)
+        if size := min(max(mtu, sizes.get(name, 0)), _MAX_PACKET_BYTES):
+            yield PlannedPing(
+                group=Group.FULL_SIZE,
+                names=(f"{name}{_AT}{size}",),
+                ways=tuple(_echo(way.address, size=size) for way in small),
+                control=small,
+            )
+
+
+# --- Services -----------------------------------------------------------------------------------
+
+
+def _remote_dns_pods(dns: Service | None, around: Surroundings) -> list[Peer]:
+    """Return the ready DNS pods on other nodes, each under the name of its node."""
+    local = _local_addresses(around)
+    return [
+        Peer(name=backend.node or backend.address, addresses=(backend.address,))
+        for backend in (dns.backends if dns else ())
+        if is_usable(backend.address) and backend.address not in local
+    ]
+
+
+def _dns(dns: Service, remote: Sequence[Peer]) -> PlannedPing:
+    """Return the query to the DNS Service, named by the pods that can answer it.
+
+    An answer from a pod of this node says nothing about the day when all DNS pods are elsewhere.
+    """
+    ways = _flows(Means.DNS, dns)
+    if len(remote) == len(dns.backends):
+        proves = ((_ANY_POD, ways),)
+        return PlannedPing(group=Group.DNS, names=(_REMOTE_POD,), ways=ways, proves=proves)
+    direct = tuple(_query(pod.addresses[0], dns) for pod in remote[:_MAX_DNS_PODS])
+    proves = ((_REMOTE_POD, direct),)
+    return PlannedPing(group=Group.DNS, names=(_ANY_POD,), ways=ways, proves=proves)
+
+
+def _flows(means: Means, service: Service) -> tuple[Way, ...]:
+    name = service.address if means is Means.DNS else ""
+    return tuple(
+        Way(means=means, address=service.address, port=service.port, name=name, flow=flow)
+        for flow in range(_FLOWS)
+    )
+
+
+def _query(address: str, dns: Service) -> Way:
+    return Way(means=Means.DNS, address=address, port=dns.port, name=dns.address)
+
+
+# --- from the pod network to the outside --------------------------------------------------------
+
+
+def _egress(order: PingOrder, around: Surroundings, family: str) -> Iterator[PlannedPing]:
+    """Yield pings from addresses of the pod network to hosts outside it.
+
+    Without masquerading, their answers find no way back.
+    """
+    sources = {
+        one.link: one.address
+        for one in pod_network_addresses(around.network)
+        if _of_family([one.address], family)
+    }
+    senders = [p.endpoint for p in around.pods if p.endpoint and _of_family(p.addresses, family)]
+    for target, way in _outside_targets(order, around, family):
+        for link in (*sources, *senders):
+            yield PlannedPing(
+                group=Group.EGRESS,
+                names=(f"from {link} to {target}",),
+                ways=(replace(way, source=sources.get(link, "")),),
+                control=(way,),
+                sender="" if link in sources else link,
+            )
+
+
+def _outside_targets(
+    order: PingOrder, around: Surroundings, family: str
+) -> Iterator[tuple[str, Way]]:
+    """Yield the default gateway, then an API server for a gateway that ignores pings."""
+    for address in _of_family(default_gateways(around.network), family)[:1]:
+        yield "the gateway", _echo(address)
+    if order.api:
+        servers = {backend.address for backend in order.api.backends} - _local_addresses(around)
+        for address in _of_family(sorted(servers), family)[:1]:
+            yield "the API server", Way(means=Means.TCP, address=address, port=order.api.port)
+
+
+def _local_addresses(around: Surroundings) -> frozenset[str]:
+    return addresses_of(around.network).union(*(pod.addresses for pod in around.pods))
+
+
+def _echo(address: str, *, size: int = 0) -> Way:
+    return Way(means=Means.ECHO, address=address, size=size)
+
+
+def _of_family(addresses: Iterable[str], family: str) -> list[str]:
+    return [one for one in addresses if is_usable(one) and _family(one) == family]
+
+
+def _family_of(ping: PlannedPing) -> str:
+    return _family(ping.ways[0].address)
+
+
+def _family(address: str) -> str:
+    return FAMILIES[":" in address]

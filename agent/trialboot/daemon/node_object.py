@@ -1,0 +1,164 @@
+"""Keeps the Node object in the desired state, by starting the node worker.
+
+The worker is started until the API server has accepted the desired state. After that it checks
+that the Node still matches: programs that know nothing of the trial remove cordons, a Node that is
+deleted and registered again has none, and a restored etcd brings an old one back.
+"""
+
+from collections.abc import Callable
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.errors import HostError, StoreError
+from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.trial.node import DesiredState, following
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.reboot_cordon import AFTER_BOOT, first_desired
+from trialboot.core.trial.values import Trial
+from trialboot.daemon.jobs import Tools
+from trialboot.writers import store
+from trialboot.writers.store import RETRY_REQUEST
+
+NODE: Final = "trialboot-node.service"
+LIMIT: Final = 20.0
+"""Seconds that a rollback waits for its reason to reach the API server."""
+LONGEST_RUN: Final = 150.0
+"""Seconds to wait for a worker whose end may be missed: a little more than the unit's limit."""
+FIRST_PAUSE, LONGEST_PAUSE = 5.0, 60.0
+"""Seconds between two attempts to reach the API server: at first, and at most."""
+SOON, RARELY = 45.0, 3600.0
+"""Seconds between two checks of a cordon: of ours, and of a foreign one that has stayed long.
+
+The API server remembers evictions of pods for at least 75 seconds. If it keeps refusing our
+requests, it is asked `RARELY`.
+"""
+DAILY: Final = 86400.0
+"""Seconds between two checks of a node that is ready for pods."""
+
+
+class NodeObject:
+    """Owns the timer `node` of the loop."""
+
+    def __init__(self, tools: Tools, is_enabled: Callable[[], bool]) -> None:
+        self._host, self._loop, self._publisher, self._jobs = tools
+        self._is_enabled = is_enabled
+        self._pause = FIRST_PAUSE
+        self._is_refused = False
+        """The API server refused the last attempt by policy."""
+        self._labelled: object = None
+        """What the Node's labels depend on."""
+        self._has_news = self._is_running = False
+        """That has changed since the worker was started; the worker has not ended yet."""
+        self.seen_at = NEVER
+        """When this process last saw the Node object; empty if it has not."""
+
+    @property
+    def is_behind(self) -> bool:
+        """Whether the desired state has not reached the Node object yet."""
+        return self._is_enabled() and not store.is_delivered(self._host)
+
+    def _desired(self) -> DesiredState | None:
+        desired = store.load_desired(self._host)
+        return desired if isinstance(desired, DesiredState) else None
+
+    @property
+    def _wants_cordon(self) -> bool:
+        desired = self._desired()
+        return desired is not None and desired.cordoned
+
+    def begin(self, trial: Trial, at: Timestamp) -> None:
+        """Replace the desired state of another boot, once it is known what runs in this one."""
+        desired = first_desired(trial, self._desired(), at)
+        if desired is None:
+            return
+        try:
+            self.tell(desired)
+        except StoreError as error:  # a full disk must not end a trial: each snapshot tries again
+            self._publisher.set_trouble("node", str(error))
+
+    def tell(self, desired: DesiredState) -> None:
+        """Store a desired state, and deliver it as soon as possible."""
+        before = self._desired()
+        store.save_desired(self._host, following(before, desired))
+        if not self._is_refused:
+            self._pause = FIRST_PAUSE
+        elif before and (before.reason, before.cordoned) == (desired.reason, desired.cordoned):
+            return  # it would only be refused again, and the timer is already set
+        self._loop.set_timer("node", 0)
+
+    def relabel(self, trial: Trial, outlook: Outlook | None) -> None:
+        """Start the worker if the Node's labels may be outdated. A new verdict changes none."""
+        change = outlook and (outlook.parts, outlook.like)
+        present = (replace(trial, judged=None, story=()), change)
+        if present != self._labelled and self._desired():
+            self._has_news = True
+            self._loop.set_timer("node", 0)
+        self._labelled = present
+
+    def take_retry_request(self) -> bool:
+        """Return whether the worker has found a request for a retry, and delete its note."""
+        if not self._host.exists(RETRY_REQUEST):
+            return False
+        store.remove(self._host, RETRY_REQUEST)
+        return True
+
+    def start(self) -> None:
+        """Start the node worker, which delivers the desired state or checks the Node.
+
+        The desired state of another boot is not delivered.
+        """
+        desired = self._desired()
+        if not self._is_enabled() or not desired or desired.boot != self._host.boot_id():
+            self.seen_at = NEVER
+            self._publisher.clear_trouble("node")
+            return
+        self._loop.set_timer("node", LONGEST_RUN)
+        self._has_news &= self._is_running  # a worker that runs already has read the old trial
+        self._is_running = True
+        if not self._jobs.start(NODE):
+            self._is_running = False
+            self._loop.set_timer("node", LONGEST_PAUSE)
+
+    def end(self, result: str) -> None:
+        """Set the timer for the next attempt or check."""
+        self._is_running = False
+        if result == "done":
+            self._is_refused = False
+            self.seen_at = self._host.moment()
+            self._publisher.clear_trouble("node")
+        else:
+            self._is_refused = self._publisher.was_refused("node")
+            self._publisher.add_worker_trouble("node", result, None)
+        if result != "done" or self.is_behind or self._has_news:  # or it has changed meanwhile
+            self._loop.set_timer("node", self._pause)
+            self._pause = min(2 * self._pause, self._longest_pause())
+        else:
+            self._pause = FIRST_PAUSE
+            self._loop.set_timer("node", self._until_next_check())
+        self._publisher.write()
+
+    def _longest_pause(self) -> float:
+        if self._is_refused:
+            # An existing cordon is still checked often, even if other requests are refused.
+            return SOON if self._wants_cordon and not self.is_behind else RARELY
+        # Until a candidate is cordoned, it gets pods as soon as the API server is back.
+        is_urgent = self._wants_cordon and self._host.uptime() < AFTER_BOOT
+        return FIRST_PAUSE if is_urgent else LONGEST_PAUSE
+
+    def _until_next_check(self) -> float:
+        if self._wants_cordon:
+            return SOON  # somebody may drain the node, especially if it waits for an operator
+        seen = store.load_delivered(self._host)
+        if isinstance(seen, store.Delivered) and (seen.cordoned or seen.ready is False):
+            return SOON if self._host.uptime() < AFTER_BOOT else RARELY
+        return DAILY
+
+    def hurry(self) -> None:
+        """Deliver a pending desired state before a reboot, within `LIMIT`. Never raises."""
+        if not self.is_behind:
+            return
+        try:
+            self.end(self._jobs.run(NODE, LIMIT))
+        except HostError as error:
+            self._publisher.set_trouble("node", str(error))
+            self._loop.set_timer("node", LONGEST_PAUSE)

@@ -1,0 +1,1 @@
+"""`trialboot doctor`: which failures this host survives, and the settings that improve that."""

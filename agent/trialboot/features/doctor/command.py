@@ -1,0 +1,44 @@
+"""Implements `trialboot doctor`. It runs as root in the operator's process, without the daemon."""
+
+from trialboot.cli.terminal import print_json, print_screen
+from trialboot.config import (
+    read_config,
+)
+from trialboot.core.facts import Unknown
+from trialboot.core.protection import is_below
+from trialboot.features.doctor import settings
+from trialboot.features.doctor.examination import examine
+from trialboot.features.doctor.rules.diagnosis import Diagnosis, against_arming, diagnose
+from trialboot.features.doctor.screen import doctor_screen, json_of
+from trialboot.host.door import Host
+from trialboot.writers import dropins
+
+
+def doctor(
+    host: Host,
+    *,
+    as_json: bool,
+    exit_code: bool,
+    to_set: str | None,
+    to_unset: str | None,
+    verbose: bool = False,
+) -> int:
+    """Print which failures this host survives, and what can be improved; or improve one thing."""
+    if to_set:
+        return settings.write(host, dropins.DoctorSetting(to_set))
+    if to_unset:
+        return settings.remove(host, dropins.DoctorSetting(to_unset))
+    diagnosis = diagnose(examine(host))
+    if as_json:
+        print_json(json_of(diagnosis))
+    else:
+        print_screen(doctor_screen(diagnosis, verbose=verbose))
+    return _exit_code(host, diagnosis) if exit_code else 0
+
+
+def _exit_code(host: Host, diagnosis: Diagnosis) -> int:
+    """Return 0 if changes can be tried on this host, 1 if not, 2 if that is not known."""
+    if isinstance(diagnosis.level, Unknown):
+        return 2
+    least = read_config(host).boot.least_protection
+    return int(bool(against_arming(diagnosis)) or is_below(diagnosis.level, least.level))

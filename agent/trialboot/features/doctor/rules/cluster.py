@@ -1,0 +1,68 @@
+"""Judges for doctor what a node shares with its cluster: the rollout board, and its metrics."""
+
+from typing import Final
+
+from trialboot.core.facts import Unknown
+from trialboot.features.doctor.rules.facts import (
+    DoctorRow,
+    Examined,
+    SeenBoard,
+    fine,
+    note,
+    unknown,
+    warning,
+)
+
+METRICS_SOCKET: Final = "trialboot-metrics.socket"
+_INSTALL_BOARD: Final = "install trialboot's Helm chart, or fleet.yaml: see cluster.md"
+_LOCAL: Final = ("127.", "[::1]:", "/", "@")
+"""The beginnings of socket addresses that no other host can reach."""
+
+
+def fleet(host: Examined) -> DoctorRow | None:
+    """Judge whether this node can use the rollout board. Without a board, nothing is wrong."""
+    return None if host.board is None else _board(host.board)._replace(is_prominent=True)
+
+
+def _board(board: SeenBoard | Unknown) -> DoctorRow:
+    if isinstance(board, Unknown):
+        return unknown(board.why)
+    if not board.seen:
+        return note("no rollout board: each node tries a change on its own", _INSTALL_BOARD)
+    if board.trouble:
+        return warning(f"the board cannot be read, so no change is tried here: {board.trouble}")
+    if board.mistakes:
+        remedy = "kubectl -n trialboot-system edit configmap trialboot-fleet"
+        return warning(
+            f"mistakes on the rollout board: {'; '.join(board.mistakes)}",
+            f"{remedy} (with Helm: correct the chart's values)",
+        )
+    if board.has_policies is False:
+        text = "any node could write for others: Kubernetes before 1.30 has no admission policies"
+        return note(text, f"after an upgrade to 1.30, {_INSTALL_BOARD}")
+    return fine("the nodes take turns on the rollout board")
+
+
+def metrics(host: Examined) -> DoctorRow | None:
+    """Judge whether Prometheus can scrape this host."""
+    socket = host.metrics
+    if socket is None:
+        return None
+    if isinstance(socket, Unknown):
+        return unknown(socket.why)
+    where = ", ".join(socket.addresses)
+    if not socket.is_active and not socket.is_enabled:
+        remedy = f"systemctl enable --now {METRICS_SOCKET}"
+        return note(f"nothing listens: {METRICS_SOCKET} is not enabled", remedy)
+    if not socket.is_active:
+        ports = [address.rpartition(":")[2] for address in socket.addresses]
+        remedy = (
+            f"systemctl edit {METRICS_SOCKET}: put an empty «ListenStream=» before yours"
+            if len(set(ports)) < len(ports)
+            else f"systemctl status {METRICS_SOCKET}"
+        )
+        return warning(f"nothing listens on {where}", remedy)
+    if host.is_node and all(address.startswith(_LOCAL) for address in socket.addresses):
+        text = f"served only on {where}, where the cluster's Prometheus cannot reach them"
+        return note(text, "trialboot doctor --set metrics")
+    return fine(f"served on {where}")

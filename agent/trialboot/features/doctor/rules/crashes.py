@@ -1,0 +1,17 @@
+"""Judges which evidence of a crash a host keeps for the boot after it."""
+
+from trialboot.features.doctor.rules.facts import DoctorRow, Examined, fine, note
+
+
+def crash_evidence(host: Examined) -> DoctorRow | None:
+    """Judge whether a panic can be distinguished from a power cut."""
+    keepers = host.keepers
+    if keepers is None:
+        return None
+    named = ((f"pstore ({keepers.pstore})", keepers.pstore), ("kdump", keepers.kdump))
+    savers = " and ".join(name for name, is_there in named if is_there)
+    watchdog = "; the watchdog may report its resets" if keepers.watchdog else ""
+    if savers:
+        return fine(f"a panic is saved by {savers}{watchdog}")
+    found = f"a panic leaves no log, and looks like a power cut{watchdog}"
+    return note(found, "load efi_pstore or ramoops, or set up kdump")

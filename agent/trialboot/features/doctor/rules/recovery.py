@@ -1,0 +1,58 @@
+"""Sums up doctor's rows as the failures of a trial that a host recovers from by itself."""
+
+from collections.abc import Iterable, Mapping
+from typing import Final, NamedTuple
+
+from trialboot.core.language import Word
+from trialboot.features.doctor.rules.facts import DoctorRow, Severity
+
+
+class Recovers(Word):
+    """Whether a host recovers from a failure without a person."""
+
+    YES = "yes"
+    PARTLY = "partly"
+    NO = "no"
+    UNKNOWN = "unknown"
+
+
+class Recovery(NamedTuple):
+    """The answer for one kind of failure."""
+
+    failure: str
+    recovers: Recovers
+    next_step: str = ""
+
+
+_NEEDS: Final[Mapping[str, Mapping[str, Recovers]]] = {
+    "lost network": {"daemon": Recovers.NO},
+    "emergency mode": {"emergency and rescue": Recovers.NO},
+    "kernel panic": {
+        "panic= of the next boot": Recovers.NO,
+        "panic= of this boot": Recovers.PARTLY,
+    },
+    "hang": {
+        "hardware watchdog": Recovers.NO,
+        "RuntimeWatchdogSec": Recovers.NO,
+        "watchdog in the initrd": Recovers.PARTLY,
+    },
+}
+"""For each failure: the subjects that it depends on, in the order in which to set them up, and the
+answer if that one is the first to be missing."""
+SUBJECTS: Final = frozenset(subject for needs in _NEEDS.values() for subject in needs)
+"""The subjects whose rows the recoveries sum up."""
+
+
+def recoveries(rows: Iterable[DoctorRow]) -> tuple[Recovery, ...]:
+    """Return the answer for each failure, on a host that can be armed."""
+    missing = {row.subject: row for row in rows if row.severity is not Severity.FINE}
+    return tuple(_recovery(failure, missing) for failure in _NEEDS)
+
+
+def _recovery(failure: str, missing: Mapping[str, DoctorRow]) -> Recovery:
+    for subject, answer in _NEEDS[failure].items():
+        if row := missing.get(subject):
+            if row.severity is Severity.UNKNOWN:
+                return Recovery(failure, Recovers.UNKNOWN, row.found)
+            return Recovery(failure, answer, row.brief or row.remedy)
+    return Recovery(failure, Recovers.YES)

@@ -1,0 +1,187 @@
+"""Formats a diagnosis for tools, and lays out the screens of `doctor` and `arm`."""
+
+from collections.abc import Iterable, Mapping
+from typing import Any, Final
+
+from trialboot.core.facts import Unknown
+from trialboot.core.protection import is_below
+from trialboot.core.words import Level
+from trialboot.features.doctor.rules import recovery
+from trialboot.features.doctor.rules.diagnosis import Diagnosis
+from trialboot.features.doctor.rules.facts import DoctorRow, Severity, note
+from trialboot.features.doctor.rules.recovery import Recovers, recoveries
+from trialboot.report.layout import (
+    Block,
+    Cell,
+    Command,
+    Headline,
+    Table,
+    Tone,
+    bad,
+    faint,
+    good,
+    warning,
+)
+
+_ANSWERS: Final[Mapping[Recovers, Cell]] = {
+    Recovers.YES: good("yes"),
+    Recovers.PARTLY: warning("partly"),
+    Recovers.NO: bad("NO"),
+    Recovers.UNKNOWN: warning("unknown"),
+}
+_MARKS: Final[Mapping[Severity, Cell]] = {
+    Severity.BLOCKS: bad("problem"),
+    Severity.LOWERS: warning("warning"),
+    Severity.UNKNOWN: warning("unknown"),
+    Severity.NOTE: "hint",
+    Severity.FINE: good("ok"),
+}
+
+
+def json_of(diagnosis: Diagnosis) -> dict[str, Any]:
+    """Return a diagnosis as plain JSON values."""
+    return {
+        "level": "unknown" if isinstance(diagnosis.level, Unknown) else str(diagnosis.level),
+        "reasons": list(diagnosis.reasons),
+        "notes": list(diagnosis.notes),
+        "as_root": diagnosis.as_root,
+        "rows": [
+            {
+                "subject": row.subject,
+                "state": str(row.severity),
+                "found": row.found,
+                "remedy": row.remedy,
+            }
+            for row in diagnosis.rows
+        ],
+    }
+
+
+def doctor_screen(diagnosis: Diagnosis, *, verbose: bool = False) -> list[Block]:
+    """Return the screen of `doctor`: may I arm, what this host survives, and what to type."""
+    headline, command = _answer(diagnosis)
+    body = _all_findings(diagnosis) if verbose else findings(diagnosis)
+    return [headline, "", *body, "", command]
+
+
+def _answer(diagnosis: Diagnosis) -> tuple[Headline, Block]:
+    """Return whether this host can be armed, and the command to type next, if there is one."""
+    if not diagnosis.as_root and not diagnosis.blocking:
+        text = "only root can tell whether this host can be armed"
+        return Headline(Tone.WARNING, "UNKNOWN", text), Command("sudo trialboot doctor")
+    obstacle, command = _obstacle(diagnosis)
+    if obstacle and diagnosis.is_armed:
+        return Headline(Tone.BAD, "NEEDS YOU", f"this host is armed, but {obstacle}"), command
+    if obstacle:
+        return Headline(Tone.BAD, "NOT READY TO ARM", obstacle), command
+    if diagnosis.is_armed:
+        return armed_headline(diagnosis), ""
+    return _headline(diagnosis, "READY TO ARM"), Command("trialboot arm")
+
+
+def _obstacle(diagnosis: Diagnosis) -> tuple[str, Block]:
+    """Return why `arm` would refuse, and the command that helps; empty if it would not."""
+    level = diagnosis.level
+    if diagnosis.blocking:
+        return "a failed trial could not be undone", ""
+    if isinstance(level, Unknown):
+        return "it is not known whether a failed trial could be undone", ""
+    if diagnosis.is_invalid:
+        return "the configuration has a mistake", Command("trialboot config --check")
+    if not diagnosis.has_daemon:
+        return "trialbootd does not answer", ""
+    if is_below(level, diagnosis.least):
+        text = f"protection {level} is below boot.least_protection «{diagnosis.least}»"
+        return text, accept_command(level)
+    return "", ""
+
+
+def armed_headline(diagnosis: Diagnosis) -> Headline:
+    """Return the first line for a host that is armed."""
+    return _headline(diagnosis, "ARMED")
+
+
+def accept_command(level: Level) -> Command:
+    """Return the command that lowers `boot.least_protection` to a level."""
+    return Command(f"trialboot arm --accept-protection {level}", "Or accept this level:")
+
+
+def _headline(diagnosis: Diagnosis, state: str) -> Headline:
+    """Return the first line for a host without an obstacle. It counts the warnings below it."""
+    text = f"protection {diagnosis.level}"
+    if count := sum(r.is_warning or r.severity is Severity.LOWERS for r in _shown(diagnosis)):
+        return Headline(Tone.WARNING, state, f"{text}, with {_count(count, 'warning')}")
+    return Headline(Tone.GOOD, state, text)
+
+
+def findings(diagnosis: Diagnosis) -> list[Block]:
+    """Return what the host recovers from, the rows that matter, and a count of the others."""
+    shown, can_recover = _shown(diagnosis), _can_recover(diagnosis)
+    rows = diagnosis.rows
+    passed = sum(row.severity is Severity.FINE for row in rows)
+    others = len(diagnosis.notes) + sum(
+        row.severity is not Severity.FINE
+        for row in rows
+        if row not in shown and not (can_recover and row.subject in recovery.SUBJECTS)
+    )
+    counts = f"{_count(passed, 'check')} passed"
+    if others:
+        counts += f", {_count(others, 'hint' if can_recover else 'other finding')}"
+    return [
+        _recovery_table(diagnosis, with_steps=True),
+        "",
+        _row_table(shown),
+        "",
+        faint(f"{counts}: «trialboot doctor --verbose»"),
+    ]
+
+
+def _all_findings(diagnosis: Diagnosis) -> list[Block]:
+    return [_recovery_table(diagnosis, with_steps=False), "", _row_table(_rows(diagnosis))]
+
+
+def _rows(diagnosis: Diagnosis) -> list[DoctorRow]:
+    """Return all rows, the worst first, with the boot loader's notes among the hints."""
+    notes = (note(text, subject="boot loader") for text in diagnosis.notes)
+    return sorted((*diagnosis.rows, *notes), key=lambda row: [*Severity].index(row.severity))
+
+
+def _can_recover(diagnosis: Diagnosis) -> bool:
+    return not diagnosis.blocking and not isinstance(diagnosis.level, Unknown)
+
+
+def _shown(diagnosis: Diagnosis) -> list[DoctorRow]:
+    """Return the rows that the short screen shows below the table of failures."""
+    unknown = [r for r in diagnosis.rows if r.severity is Severity.UNKNOWN and diagnosis.as_root]
+    if not _can_recover(diagnosis):
+        return list(diagnosis.blocking) or unknown[:1]  # most other findings follow from these
+    return [
+        row
+        for row in diagnosis.rows
+        if row.subject not in recovery.SUBJECTS
+        and (row.severity is Severity.LOWERS or row.is_prominent or row in unknown)
+    ]
+
+
+def _count(number: int, noun: str) -> str:
+    return f"{number} {noun}{'s' * (number != 1)}"
+
+
+def _recovery_table(diagnosis: Diagnosis, *, with_steps: bool) -> Block:
+    if not _can_recover(diagnosis):
+        return ""
+    rows = [
+        (each.failure, _ANSWERS[each.recovers], each.next_step if with_steps else "")
+        for each in recoveries(diagnosis.rows)
+    ]
+    return Table(rows, header=("FAILURE", "RECOVERS", ""))
+
+
+def _row_table(rows: Iterable[DoctorRow]) -> Table:
+    cells: list[tuple[Cell, str]] = []
+    for row in rows:
+        mark = _MARKS[Severity.LOWERS if row.is_warning else row.severity]
+        cells.append((mark, f"{row.subject}: {row.found}"))
+        if row.remedy:
+            cells.append(("", f"→ {row.remedy}"))
+    return Table(cells)

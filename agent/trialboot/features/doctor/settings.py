@@ -1,0 +1,207 @@
+"""Implements `doctor --set` and `--unset`: settings for more protection, each in its own file.
+
+A setting without the intended effect is removed again. If it needs a restart of systemd or a new
+initrd, the command says so and does neither.
+"""
+
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Final
+
+from trialboot.cli.terminal import log
+from trialboot.core.errors import HostError, LoaderError, TrialbootError
+from trialboot.core.facts import Unknown
+from trialboot.core.loaders.menu import KNOWN_GOOD, wanted_entry
+from trialboot.core.safety import against_panic, against_runtime, against_watchdog
+from trialboot.features.doctor import grubby
+from trialboot.features.doctor.rules.cluster import METRICS_SOCKET
+from trialboot.features.doctor.rules.facts import MetricsSocket
+from trialboot.features.doctor.rules.host import rebuild_initrds
+from trialboot.features.doctor.safeguards import read_metrics_socket
+from trialboot.host.door import Host
+from trialboot.host.systemd import is_systemd_here
+from trialboot.loaders import safety_facts
+from trialboot.loaders.choice import loader_of
+from trialboot.loaders.grub import Grub
+from trialboot.loaders.grub_bls import GrubBls
+from trialboot.loaders.menu_files import host_path, read_menu
+from trialboot.readers.settings import read_manager_source
+from trialboot.writers import dropins
+from trialboot.writers.dropins import DROP_INS, DoctorSetting
+
+_TRIAL: Final = "is a change: armed, the next boot is a trial"
+_PANIC: Final = "panic=10"
+_DRACUT: Final = "/usr/bin/dracut"
+_LOST_ROOT: Final = (
+    "dracut ignores panic= when it cannot find the root, and waits: «--set watchdog-in-initrd» "
+    "ends that, or «rd.timeout=180 rd.shell=0 rd.emergency=reboot» if no password is typed at boot"
+)
+_IN_FORCE: Final[Mapping[DoctorSetting, str]] = {
+    DoctorSetting.PANIC: f"a changed command line {_TRIAL}",
+    DoctorSetting.WATCHDOG: (
+        "in force from the next boot on, or now with «systemctl daemon-reexec»"
+    ),
+    # An initrd that still arms the watchdog sees that the file is gone, and disarms it again.
+    DoctorSetting.WATCHDOG_IN_INITRD: (
+        f"in force in initrds that are built from now on: «{{rebuild}}». A rebuilt initrd {_TRIAL}"
+    ),
+    DoctorSetting.METRICS: "in force now",
+}
+"""When setting or removing each setting takes effect."""
+
+
+def write(host: Host, setting: DoctorSetting) -> int:
+    """Write a setting. Raises `HostError` or `LoaderError`; then nothing has changed."""
+    match setting:
+        case DoctorSetting.PANIC:
+            if not _set_panic(host):
+                log("panic= is on the next command line already: nothing to do")
+                return 0
+        case DoctorSetting.WATCHDOG:
+            _set_watchdog(host)
+        case DoctorSetting.WATCHDOG_IN_INITRD:
+            _set_watchdog_in_initrd(host)
+        case DoctorSetting.METRICS:
+            if not _set_metrics(host):
+                log("metrics are served on all addresses already: nothing to do")
+                return 0
+            log("anybody who reaches port 9477 can read the metrics, with the kernel's version")
+    log(f"written: {DROP_INS[setting].path}")
+    log(_in_force(host, setting))
+    return 0
+
+
+def remove(host: Host, setting: DoctorSetting) -> int:
+    """Remove one of our settings. Raises `HostError` or `LoaderError`; then it stays."""
+    if not dropins.is_set(host, setting):
+        log(f"{DROP_INS[setting].path} is not there: nothing to remove")
+        return 0
+    needs_it = dropins.is_set(host, DoctorSetting.WATCHDOG_IN_INITRD)
+    if setting is DoctorSetting.WATCHDOG and needs_it:
+        raise HostError("first «trialboot doctor --unset watchdog-in-initrd»: systemd feeds it")
+    grub = _grub(host) if setting is DoctorSetting.PANIC else None
+    dropins.remove(host, setting)
+    try:
+        if grub:
+            _apply_panic(host, grub)
+        if setting is DoctorSetting.METRICS:
+            _restart_metrics(host)
+    except TrialbootError:
+        dropins.put(host, setting)
+        raise
+    log(f"removed; {_in_force(host, setting)}")
+    return 0
+
+
+def _in_force(host: Host, setting: DoctorSetting) -> str:
+    return _IN_FORCE[setting].format(rebuild=rebuild_initrds(has_dracut=host.exists(_DRACUT)))
+
+
+def _set_panic(host: Host) -> bool:
+    """Put panic= on the next command line; return False if it is there already."""
+    if host.exists(_DRACUT):
+        log(_LOST_ROOT)
+    if not _panic_problems(host):
+        return False
+    grub = _grub(host)
+    dropins.put(host, DoctorSetting.PANIC)
+    try:
+        _apply_panic(host, grub)
+        if against := _panic_problems(host):
+            cause = "; another file sets GRUB_CMDLINE_LINUX after ours" * isinstance(grub, Grub)
+            raise LoaderError(f"{against[0]}{cause}")
+    except TrialbootError:
+        dropins.remove(host, DoctorSetting.PANIC)
+        _apply_panic(host, grub)
+        raise
+    if isinstance(grub, GrubBls):
+        log(f"added {_PANIC} with grubby, and to /etc/default/grub and /etc/kernel/cmdline")
+    return True
+
+
+def _apply_panic(host: Host, grub: Grub | GrubBls) -> None:
+    """Give the host's own entries our panic= if its file exists; otherwise take it from them."""
+    if isinstance(grub, Grub):
+        grub.refresh()
+        return
+    own = [entry for entry in grub.state().entries if entry.kernel and entry.id != KNOWN_GOOD]
+    if dropins.is_set(host, DoctorSetting.PANIC):
+        edit = grubby.add_argument
+        entries = [entry for entry in own if against_panic("next", entry.arguments)]
+    else:
+        edit = grubby.remove_argument
+        entries = [entry for entry in own if _PANIC in entry.arguments.split()]
+    paths = {host_path(host, entry.kernel) for entry in entries}
+    edit(host, _PANIC, sorted(path for path in paths if isinstance(path, str)))
+
+
+def _grub(host: Host) -> Grub | GrubBls:
+    loader = loader_of(host, read_menu(host))
+    if isinstance(loader, GrubBls) and not grubby.is_installed(host):
+        raise LoaderError("grubby is not installed: «dnf install grubby», then try again")
+    if isinstance(loader, Grub | GrubBls):
+        return loader
+    why = loader.why if isinstance(loader, Unknown) else "its boot loader is not GRUB"
+    raise LoaderError(
+        f"{why}: put {_PANIC} on the command line by hand, with systemd-boot in "
+        "/etc/kernel/cmdline; see by-hand.md"
+    )
+
+
+def _panic_problems(host: Host) -> tuple[str, ...]:
+    menu = read_menu(host)
+    wanted = menu if isinstance(menu, Unknown) else wanted_entry(menu)
+    line = wanted if isinstance(wanted, Unknown) else wanted.entry.arguments
+    return against_panic("next", line)
+
+
+def _set_watchdog(host: Host) -> None:
+    _check_hardware(host)
+    dropins.put(host, DoctorSetting.WATCHDOG)
+    source = read_manager_source(host, "RuntimeWatchdogSec")
+    if source != DROP_INS[DoctorSetting.WATCHDOG].path:
+        dropins.remove(host, DoctorSetting.WATCHDOG)
+        raise HostError(f"{source} sets RuntimeWatchdogSec after ours")
+
+
+def _check_hardware(host: Host) -> None:
+    """Raise `HostError` if no hardware can end a hang."""
+    if against := against_watchdog(safety_facts.watchdogs(host)):
+        raise HostError(f"{against[0]}: nothing to arm")
+
+
+def _set_watchdog_in_initrd(host: Host) -> None:
+    _check_hardware(host)
+    # If systemd does not take over an armed watchdog, it resets a healthy machine.
+    if against := against_runtime(safety_facts.watchdog_seconds(host)):
+        raise HostError(
+            f"{against[0]}: first «trialboot doctor --set watchdog», then "
+            "«systemctl daemon-reexec»"
+        )
+    dropins.put(host, DoctorSetting.WATCHDOG_IN_INITRD)
+
+
+def _set_metrics(host: Host) -> bool:
+    """Serve the metrics on all addresses; return False if our file does that already."""
+    was_set = dropins.is_set(host, DoctorSetting.METRICS)
+    is_changed = dropins.put(host, DoctorSetting.METRICS)
+    socket = read_metrics_socket(host)
+    if not is_changed and (not isinstance(socket, MetricsSocket) or socket.is_active):
+        return False
+    try:
+        _restart_metrics(host)
+    except HostError:
+        if not was_set:
+            dropins.remove(host, DoctorSetting.METRICS)
+            with suppress(HostError):
+                _restart_metrics(host)
+        raise
+    return True
+
+
+def _restart_metrics(host: Host) -> None:
+    if is_systemd_here(host):
+        host.run(("systemctl", "daemon-reload"))
+        # A socket does not start while its service runs.
+        host.run(("systemctl", "stop", "trialboot-metrics.service", METRICS_SOCKET))
+        host.run(("systemctl", "start", METRICS_SOCKET))

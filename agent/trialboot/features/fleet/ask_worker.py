@@ -1,0 +1,214 @@
+"""trialboot-ask.service, at shutdown: asks whether this reboot may try the armed candidate.
+
+It runs after the daemon has stopped, while the network still works. trialboot-take.service reads
+the answer and sets the one-shot. Without an answer or a reservation the known-good boots, and the
+candidate waits for another reboot. If this reboot tries the candidate, the node is cordoned now,
+because after the reboot pods would be scheduled before trialboot could cordon it.
+"""
+
+from dataclasses import replace
+from typing import Final
+
+from trialboot.cluster.api import Api
+from trialboot.cluster.node import node_name
+from trialboot.config import Config, is_armed, read_config
+from trialboot.core.errors import (
+    ClusterAwayError,
+    ClusterError,
+    HostError,
+    StoreError,
+    TrialbootError,
+)
+from trialboot.core.facts import Unknown
+from trialboot.core.gate.armed import armed_candidate, armed_since
+from trialboot.core.gate.board import Asked, Board, Claim, Entry, Permission, Waiting
+from trialboot.core.trial.node import DesiredState, following
+from trialboot.core.trial.reboot_cordon import before_trial
+from trialboot.core.trial.values import Choice, Decision, Trial, needs_no_permission
+from trialboot.core.words import Answer
+from trialboot.features.fleet import fleetlock_client
+from trialboot.features.fleet.board_client import read_board, settle_entry
+from trialboot.features.fleet.rules.decision import overruled, said_of
+from trialboot.features.fleet.rules.own_entry import ThisNode, trying
+from trialboot.features.fleet.rules.poll import find
+from trialboot.features.fleet.rules.reservation import (
+    held_since,
+    released,
+    why_in_vain,
+    without_answer,
+)
+from trialboot.features.fleet.stored_state import (
+    RESERVATION,
+    read_answer,
+    read_candidate_of,
+    read_is_control_plane,
+    read_reservation,
+)
+from trialboot.host.door import Host
+from trialboot.host.output import complain
+from trialboot.nextboot.waiting import asks_others, is_waiting
+from trialboot.readers import startup
+from trialboot.workers import service
+from trialboot.workers.node import work as update_node
+from trialboot.writers import store
+
+_SOCKET_SECONDS: Final = 5.0
+"""The timeout of each wait for the API server; the unit's own limit is 45 seconds."""
+_OFF: Final = Permission(answer=Answer.OFF, why="this cluster has no board")
+_RESERVED: Final = Permission(
+    answer=Answer.GO, why="this node reserved its turn before it went down", claims=True
+)
+
+
+class _UnreachedError(ClusterAwayError):
+    """The API server has not answered the first request of this shutdown."""
+
+
+def work(host: Host) -> None:
+    """Request permission for the armed candidate if this host needs it, and store the answer.
+
+    Then cordon the node, if this reboot tries the candidate.
+    """
+    store.remove(host, store.PERMISSION)
+    decision = store.read_decision(host)
+    armed = armed_candidate(decision) if isinstance(decision, Decision) else None
+    if armed is None or not isinstance(decision, Decision) or is_armed(host) is not True:
+        return
+    if decision.trial.hold:
+        return  # the next snapshot would have withdrawn it
+    waits = is_waiting(host, decision.trial)
+    if not waits and asks_others(host):
+        return  # it was booted already, or trialboot-take.service withdraws its one-shot
+    rebooting = startup.is_rebooting(host)
+    if isinstance(rebooting, Unknown):
+        raise HostError(f"no permission is asked for: {rebooting.why}")
+    if not rebooting:
+        return
+    if waits:
+        asked = _remember(host, armed, _ask(host, decision.trial, armed))
+        store.save(host, store.PERMISSION, asked)
+        service.save_if_possible(lambda: store.save(host, store.ASKED, asked, mode=0o644))
+        if not asked.permission.is_given:
+            return
+    _cordon(host, before_trial(decision.trial, armed, host.moment()))
+
+
+def _cordon(host: Host, desired: DesiredState) -> None:
+    """Cordon the node if the API server answers; the trial requests the cordon again anyway."""
+    if not read_config(host).node.enabled:
+        return
+    before = store.load_desired(host)
+    try:
+        store.save_desired(
+            host, following(before if isinstance(before, DesiredState) else None, desired)
+        )
+        update_node(host, timeout=_SOCKET_SECONDS)
+    except TrialbootError as error:
+        complain(f"the node is cordoned once it runs again: {error}")
+
+
+def _ask(host: Host, trial: Trial, armed: Choice) -> Asked:
+    config, candidate = read_config(host), read_candidate_of(host, armed)
+    asked = Asked(
+        at=host.moment(),
+        permission=_OFF,
+        fingerprint=armed.boot_set.fingerprint,
+        candidate=None if isinstance(candidate, Unknown) else candidate,
+    )
+    if not asks_others(host):
+        return asked
+    if isinstance(candidate, Unknown):
+        return replace(asked, permission=Permission(answer=Answer.WAIT, why=candidate.why))
+    if config.fleet.lock:
+        return replace(asked, permission=_answer(trial, _ask_lock(host, config, trial)))
+    claim = Claim(fingerprint=armed.boot_set.fingerprint, candidate=candidate, at=asked.at)
+    reservation = read_reservation(host, trial)
+    try:
+        asked = _ask_board(host, config, asked, claim, trial)
+    except (ClusterError, HostError) as error:
+        if held_since(reservation, asked.at):
+            return replace(asked, permission=_RESERVED)
+        away = Permission(answer=Answer.AWAY, why=str(error))
+        last = read_answer(host)
+        if isinstance(error, _UnreachedError) and last and last.permission.is_given:
+            missed = without_answer(reservation, trial, armed, asked.at)
+            service.save_if_possible(lambda: store.save(host, RESERVATION, missed))
+        return replace(asked, permission=_answer(trial, away))
+    if reservation and not asked.permission.is_given:
+        service.save_if_possible(lambda: store.save(host, RESERVATION, released(reservation)))
+    return asked
+
+
+def _answer(trial: Trial, permission: Permission) -> Permission:
+    """Return the effective answer: the operator's `go-alone` overrules the fleet."""
+    return overruled(permission) if needs_no_permission(trial) else permission
+
+
+def _ask_lock(host: Host, config: Config, trial: Trial) -> Permission:
+    """Ask the FleetLock server for a slot; without an answer, rely on a reserved one."""
+    reservation = read_reservation(host, trial)
+    if why := why_in_vain(reservation):
+        return Permission(answer=Answer.WAIT, why=why)
+    permission = fleetlock_client.take_slot(host, config.fleet.lock, config.fleet.group)
+    if permission.answer is Answer.AWAY and held_since(reservation, host.moment()):
+        return _RESERVED
+    if reservation and not permission.is_given:
+        service.save_if_possible(lambda: store.save(host, RESERVATION, released(reservation)))
+    return permission
+
+
+def _ask_board(host: Host, config: Config, asked: Asked, claim: Claim, trial: Trial) -> Asked:
+    """Decide by the board; if the answer is yes, first record this node's trial on it."""
+    answers, reservation = [_OFF], read_reservation(host, trial)
+    with Api(host, config.node.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
+        this = ThisNode(
+            node=node_name(api, config.node.name or None),
+            trial=trial,
+            claim=store.load_membership(host).claim,
+            wanted=claim.candidate,
+            since=armed_since(trial),
+            late=config.fleet.late_seconds,
+            is_control_plane=read_is_control_plane(host),
+            reserved=held_since(reservation, asked.at),
+            in_vain=why_in_vain(reservation),
+        )
+
+        def decide(board: Board) -> Entry | None:
+            now = api.moment()
+            answers.append(_answer(trial, find(board, this, now=now).permission))
+            if not answers[-1].claims:
+                return board.entry_of(this.node)
+            return trying(board, this, replace(claim, at=now))
+
+        try:
+            board = read_board(api)
+        except ClusterAwayError as error:
+            raise _UnreachedError(str(error)) from error
+        settled = settle_entry(api, board, this.node, decide) if board else None
+    if settled is None:
+        return replace(asked, permission=_OFF)
+    return replace(asked, permission=answers[-1], entries=said_of(settled, claim.candidate.parts))
+
+
+def _remember(host: Host, armed: Choice, asked: Asked) -> Asked:
+    """Store what the answer means for later boots. If that fails, there is no permission.
+
+    The candidate is stored as waiting before the claim is stored, because a claimed candidate that
+    is neither waiting nor running counts as failed.
+    """
+    membership = store.load_membership(host)
+    if asked.permission.answer is Answer.OFF:
+        membership = replace(membership, seen=False)
+    if asked.permission.is_given and asked.candidate:
+        claim = Claim(
+            fingerprint=armed.boot_set.fingerprint, candidate=asked.candidate, at=asked.at
+        )
+        membership = replace(membership, claim=claim)
+    try:
+        if asked.permission.is_given:
+            waiting = Waiting(entry=armed.entry, fingerprint=armed.boot_set.fingerprint)
+            store.save(host, store.WAITING, waiting)
+            store.save(host, store.MEMBERSHIP, membership)
+    except StoreError as error:
+        return replace(asked, permission=Permission(answer=Answer.WAIT, why=str(error)))
+    return asked

@@ -1,0 +1,151 @@
+"""Reads the fleet's board, which is one ConfigMap, and writes this node's entry.
+
+A write names the version of the board on which it was decided. If anybody else has changed the
+board since, the server refuses it, and the caller reads and decides again.
+"""
+
+import http.client
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from itertools import count
+from typing import Final
+
+from trialboot.cluster.api import MERGE, Api, ConflictError, Response, check_answer, table_of
+from trialboot.core.errors import ClusterAwayError, RefusedError
+from trialboot.core.gate.board import Board, Entry
+from trialboot.features.fleet.rules.messages import (
+    NAME,
+    NAMESPACE,
+    entry_key,
+    entry_text,
+    parse_board,
+)
+from trialboot.features.fleet.rules.poll_times import share_of
+
+FULL: Final = 900_000
+"""The size in bytes above which no entry is added. The rest of the 1 MiB is for existing ones."""
+SPREAD: Final = 8.0
+"""Seconds over which nodes spread their retries after a conflict, since many may write at once."""
+
+_POLICIES_SINCE: Final = (1, 30)
+_PATH: Final = f"/api/v1/namespaces/{NAMESPACE}/configmaps/{NAME}"
+_BOARD: Final = f"the board (ConfigMap {NAME} in {NAMESPACE})"
+_RBAC_DENIAL: Final = ' resource "configmaps" in API group '
+"""Only RBAC's «cannot» message contains this. Other refusals come from an admission policy."""
+
+
+def read_board(api: Api) -> Board | None:
+    """Return the board; None if this cluster has none.
+
+    Raises `RefusedError` if nodes may not read it. That also happens in a cluster in which the
+    manifest was never applied, because the permission is missing along with the board.
+    """
+    return _parse_answer("read", api.request("GET", _PATH))
+
+
+def write_entry(api: Api, board: Board, node: str, entry: Entry | None) -> Board:
+    """Write or remove this node's entry on the board as it was read; return the new board.
+
+    Raises `ConflictError` if the board has changed since, and `RefusedError` if it is full, if
+    nodes may not write it, or if an admission policy rejects this entry.
+    """
+    if entry is not None and board.size > FULL and board.entry_of(node) is None:
+        raise RefusedError(
+            f"{_BOARD} is full, with {board.size} bytes: remove the entries of nodes that are gone"
+        )
+    data = {entry_key(node): None if entry is None else entry_text(entry)}
+    try:
+        return _compare_and_swap(api, board.version, data)
+    except ClusterAwayError:
+        now = _require_board(read_board(api))  # find out whether the write arrived
+    if now.version == board.version:  # it did not; a version accepts at most one write
+        return _compare_and_swap(api, board.version, data)
+    found = now.entry_of(node)
+    if (found and entry_text(found)) == (entry and entry_text(entry)):
+        return now
+    raise ConflictError(f"{_BOARD} was changed by others while the API server did not answer")
+
+
+def settle_entry(
+    api: Api, board: Board, node: str, decide: Callable[[Board], Entry | None]
+) -> Board | None:
+    """Write the entry that `decide` returns, unless it is already there; return the new board.
+
+    Return None if the board was deleted meanwhile. Raises `ClusterError`.
+    """
+    found: Board | None = board
+    for attempt in count():
+        if found is None:
+            return None
+        entry = decide(found)
+        if entry == found.entry_of(node):
+            return found
+        with suppress(ConflictError):
+            return write_entry(api, found, node, entry)
+        if not api.wait(SPREAD * share_of(f"{node} {attempt}")):
+            break
+        found = read_board(api)
+    raise ClusterAwayError("other nodes wrote to the board at the same time, again and again")
+
+
+def has_policies(api: Api) -> bool:
+    """Return whether the API server is new enough for the policy that guards the board.
+
+    Before Kubernetes 1.30 there is none, and any node could write the entries of others.
+    """
+    found = check_answer(api.request("GET", "/version")).body
+    version = tuple(_leading_number(found.get(key)) for key in ("major", "minor"))
+    return version >= _POLICIES_SINCE
+
+
+def _leading_number(text: object) -> int:
+    """Parse a part of a version, which may look like `30+`. Raises `ClusterAwayError`."""
+    digits = str(text).removesuffix("+")
+    if not digits.isdecimal():
+        raise ClusterAwayError("the API server does not report its version")
+    return int(digits)
+
+
+def _compare_and_swap(api: Api, version: str, data: Mapping[str, str | None]) -> Board:
+    patch = {"metadata": {"resourceVersion": version}, "data": dict(data)}
+    return _require_board(_parse_answer("write", api.request("PATCH", _PATH, patch, MERGE)))
+
+
+def _require_board(board: Board | None) -> Board:
+    if board is None:
+        raise ConflictError(f"{_BOARD} was deleted after it was read")
+    return board
+
+
+def _is_missing(answer: Response) -> bool:
+    """Return whether the API server itself reports that there is no board.
+
+    Another server at its address may also answer 404, and that must not give every node
+    permission.
+    """
+    is_not_found = (
+        answer.status == http.client.NOT_FOUND and answer.body.get("reason") == "NotFound"
+    )
+    return is_not_found and table_of(answer.body.get("details")).get("name") == NAME
+
+
+def _parse_answer(verb: str, answer: Response) -> Board | None:
+    """Return the board as it is after the request to read or write it; None if there is none."""
+    if _is_missing(answer):
+        return None
+    if answer.status == http.client.FORBIDDEN and _RBAC_DENIAL in answer.message:
+        raise RefusedError(
+            f"nodes have no right to {verb} {_BOARD}: apply the Role and RoleBinding of "
+            f"trialboot's fleet.yaml; the API server says: {answer.message}"
+        )
+    if answer.status in {http.client.FORBIDDEN, http.client.UNPROCESSABLE_ENTITY}:
+        raise RefusedError(f"the API server refused to {verb} {_BOARD}: {answer.message}")
+    if answer.status == http.client.NOT_FOUND:
+        raise ClusterAwayError(f"a 404 for {_BOARD} came from something other than an API server")
+    found = check_answer(answer).body
+    version = table_of(found.get("metadata")).get("resourceVersion")
+    data = found.get("data") or {}
+    has_texts = isinstance(data, dict) and all(isinstance(text, str) for text in data.values())
+    if found.get("kind") != "ConfigMap" or not isinstance(version, str) or not has_texts:
+        raise ClusterAwayError(f"what answered for {_BOARD} sent no ConfigMap")
+    return parse_board(data, version)

@@ -1,0 +1,78 @@
+"""Formats the board's reports on a change, for `trialboot fleet` and `kubectl trialboot`."""
+
+from collections.abc import Iterable, Mapping
+from types import MappingProxyType
+from typing import Any, Final
+
+from trialboot.core.regex import regex
+from trialboot.core.timestamp import to_the_minute
+from trialboot.core.words import Said
+from trialboot.report.layout import Block, Cell, Table, Toned, bad, good, warning
+
+MAX_REPORTS: Final = 10
+_WORDS: Final[Mapping[str, Toned]] = MappingProxyType(
+    {
+        Said.WORSE: bad("failed"),
+        Said.REFUSED: bad("refused"),
+        Said.TRYING: warning("trying"),
+        Said.NEXT: warning("next"),
+        Said.SOUND: good("proven"),
+    }
+)
+_SPECIAL: Final[Mapping[str, Toned]] = MappingProxyType(
+    {"shared": warning("in vain"), "silent": bad("silent"), "soaking": warning("soaking")}
+)
+"""The words for the flags of a report. Older state files lack these keys."""
+_MANY: Final = regex(r"(\w+) x(\d+) [0-9a-f]+")
+"""Matches the summary that `rules/identity.py` writes if an entry has too many parts."""
+_WITH_DIGEST: Final = ("kernel ", "firmware ", "initrd ", "modules ")
+"""Parts whose text after the name only distinguishes builds."""
+
+
+def shown_part(part: str) -> str:
+    """Return a part of a candidate in readable form."""
+    if many := _MANY.fullmatch(part):
+        return f"{many[2]} changes of kind {many[1]}"
+    return " ".join(part.split(" ")[:2]) if part.startswith(_WITH_DIGEST) else part
+
+
+def shown_change(parts: Iterable[str]) -> str:
+    """Return all parts of a candidate in readable form, the kernel first."""
+    ordered = sorted(parts, key=lambda part: not part.startswith("kernel "))
+    return ", ".join(map(shown_part, ordered))
+
+
+def report_blocks(fleet: Mapping[str, Any]) -> list[Block]:
+    """Return a table of the reports in `fleetstate.fleet_of`, and a count of those not listed."""
+    listed = fleet["entries"][:MAX_REPORTS]
+    if not listed:
+        return ["  No node has reported on it."]
+    rest = dict(fleet["counts"])
+    for entry in listed:
+        rest[entry["says"]] -= 1
+    more = ", ".join(f"{count} {_WORDS[said].word}" for said, count in rest.items() if count)
+    rows = [_row(entry, fleet) for entry in listed]
+    return [Table(rows, ("NODE", "REPORT", "SINCE", "")), more and f"  … and {more}"]
+
+
+def mistake_rows(mistakes: Iterable[str]) -> list[tuple[Cell, Cell]]:
+    """Return a row of a table for each mistake on the board."""
+    return [(bad("mistake"), f"on the board, {text}") for text in mistakes]
+
+
+def _row(entry: Mapping[str, Any], fleet: Mapping[str, Any]) -> tuple[Cell, ...]:
+    word = next((word for key, word in _SPECIAL.items() if entry.get(key)), _WORDS[entry["says"]])
+    return entry["node"], word, to_the_minute(entry["at"]), _remark(entry, fleet)
+
+
+def _remark(entry: Mapping[str, Any], fleet: Mapping[str, Any]) -> str:
+    """Return an entry's reason, and how its candidate or kind of node differs from ours."""
+    kinds = {entry["like"], fleet["like"]}
+    common = [part for part in fleet["changes"] if part in entry["changes"]]
+    is_partial = bool(common) and len(common) < len(fleet["changes"])
+    remarks = (
+        entry["why"],
+        f"only {shown_change(common)}" if is_partial else "",
+        "another kind of node" if len(kinds) > 1 and "" not in kinds else "",
+    )
+    return "; ".join(filter(None, remarks))

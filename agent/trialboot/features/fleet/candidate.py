@@ -1,0 +1,45 @@
+"""Describes a changed boot set as other nodes know it."""
+
+from trialboot.config import read_config
+from trialboot.core.architecture import X86_64
+from trialboot.core.errors import ConfigError
+from trialboot.core.facts import Unknown
+from trialboot.core.gate.board import Candidate
+from trialboot.core.nextboot.change import Change
+from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
+from trialboot.core.verify.contract import Contract
+from trialboot.features.fleet.rules.identity import cohort_of, parts_of
+from trialboot.host.door import Host
+from trialboot.readers.cni.configuration import read_configuration
+from trialboot.writers import store
+
+
+def read_candidate(
+    host: Host,
+    taken: Snapshot,
+    before: BootDetail | Unknown,
+    after: BootDetail | Unknown,
+    rows: tuple[Change, ...] | Unknown,
+) -> Candidate | None:
+    """Return what `after` changes, and which nodes are like this one.
+
+    None if it changes nothing, or if a part of the answer is not known. Interfaces may be unknown:
+    nodes with that fault form a cohort of their own.
+    """
+    if isinstance(before, Unknown) or isinstance(after, Unknown) or isinstance(rows, Unknown):
+        return None
+    parts = parts_of(before, after, rows, taken.packages)
+    if not parts:
+        return None
+    contracts = store.load(host, store.CONTRACTS, tuple[Contract, ...])
+    if isinstance(contracts, Unknown):
+        return None
+    try:
+        label = read_config(host).fleet.like
+    except ConfigError:
+        return None
+    newest, has_cni = contracts[0] if contracts else None, read_configuration(host) is not None
+    # Up to 0.2.0 no node named its architecture: x86-64 nodes still have to find each other.
+    machine = "" if host.architecture is X86_64 else host.machine
+    like = cohort_of(taken.equipment.interfaces, newest, label, machine, has_cni=has_cni)
+    return Candidate(parts=parts, like=like)

@@ -1,0 +1,32 @@
+"""Implements `trialboot fleet`: what other nodes report about the change that waits here."""
+
+from contextlib import suppress
+
+from trialboot.cli.refresh import look_at_board
+from trialboot.cli.terminal import print_json, print_screen
+from trialboot.config import read_config
+from trialboot.core.errors import ConfigError
+from trialboot.features.fleet.screen import fleet_screen
+from trialboot.host.door import Host
+from trialboot.report import state_file
+
+
+def fleet(host: Host, *, as_json: bool) -> int:
+    """Print the fleet's last answer. For root, the daemon reads the board first."""
+    server, uses_board = "", True
+    with suppress(ConfigError):
+        config = read_config(host)
+        server, uses_board = config.fleet.lock, config.node.enabled and not config.fleet.lock
+    if uses_board:
+        look_at_board(host)
+    state = state_file.read_state(host)
+    answer = state.get("fleet")  # an older version's state file has none
+    if as_json:
+        keys = ("phase", "known_good", "candidate")
+        held_back = (state["next"] or {}).get("held_back", "")
+        summary = {key: state[key] for key in keys}
+        print_json({**summary, "held_back": held_back, "fleet": answer})
+        return 0
+    age = state_file.age_of(host, answer["at"]) if answer and answer["at"] else ""
+    print_screen([*state_file.age_lines(host, state), *fleet_screen(state, age, server)])
+    return 0

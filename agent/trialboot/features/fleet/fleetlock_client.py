@@ -1,0 +1,92 @@
+"""Asks a FleetLock server for a slot before a reboot, and releases it later.
+
+A request is sent once and no redirect is followed. An answer may be lost after the server has
+granted the slot, so a node that asked always releases it.
+"""
+
+import http.client
+import ssl
+from typing import Final
+
+from trialboot.core.addresses import LockServer, parse_lock_server
+from trialboot.core.errors import ClusterAwayError, HostError
+from trialboot.core.facts import Unknown
+from trialboot.core.gate.board import Permission
+from trialboot.core.words import Answer
+from trialboot.features.fleet.rules.fleetlock import (
+    HEADERS,
+    node_id,
+    parse_permission,
+    request_body,
+    why_kept,
+)
+from trialboot.host.door import Host
+
+_TIMEOUT: Final = 5.0
+"""The timeout of each wait on the socket: connect, TLS and answer. It also delays the reboot."""
+_MAX_BYTES: Final = 4096
+"""The maximum size of an answer. A longer one is not a FleetLock answer."""
+
+
+def read_node_id(host: Host) -> str | Unknown:
+    """Return the id by which Zincati, too, names this host."""
+    try:
+        return node_id(host.read_text("/etc/machine-id"))
+    except HostError as error:
+        return Unknown(str(error))
+
+
+def take_slot(host: Host, url: str, group: str) -> Permission:
+    """Ask for a slot in the name of this host."""
+    node = read_node_id(host)
+    if isinstance(node, Unknown):
+        return Permission(answer=Answer.AWAY, why=node.why)
+    return before_reboot(url, group, node)
+
+
+def before_reboot(url: str, group: str, node: str) -> Permission:
+    """Ask for a slot. `url` is `fleet.lock` of the configuration, `node` from `read_node_id`."""
+    try:
+        return parse_permission(*_post(url, "/v1/pre-reboot", group, node))
+    except (OSError, http.client.HTTPException) as error:
+        return Permission(answer=Answer.AWAY, why=_describe_error(url, error))
+
+
+def steady_state(url: str, group: str, node: str) -> None:
+    """Release the slot, if this node has one. Raises `ClusterAwayError`: try again later."""
+    try:
+        why = why_kept(*_post(url, "/v1/steady-state", group, node))
+    except (OSError, http.client.HTTPException) as error:
+        raise ClusterAwayError(_describe_error(url, error)) from error
+    if why:
+        raise ClusterAwayError(f"the FleetLock server did not take the slot back: {why}")
+
+
+def _post(url: str, path: str, group: str, node: str) -> tuple[int, bytes]:
+    """Return the status and the beginning of the answer."""
+    server = parse_lock_server(url)
+    connection = _connection(server)
+    try:
+        connection.request("POST", server.path + path, request_body(group, node), HEADERS)
+        response = connection.getresponse()
+        return response.status, response.read(_MAX_BYTES)
+    finally:
+        connection.close()
+
+
+def _connection(server: LockServer) -> http.client.HTTPConnection:
+    """Return a connection that the first request opens. TLS trusts the system's authorities."""
+    if not server.is_secure:
+        return http.client.HTTPConnection(server.address, server.port, timeout=_TIMEOUT)
+    context = ssl.create_default_context()
+    # Python 3.13 would refuse authorities without a key identifier; older versions accept them.
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    return http.client.HTTPSConnection(
+        server.address, server.port, timeout=_TIMEOUT, context=context
+    )
+
+
+def _describe_error(url: str, error: Exception) -> str:
+    if isinstance(error, ssl.SSLCertVerificationError):
+        return f"{url} has a certificate that this host does not trust: {error.verify_message}"
+    return f"{url} did not answer: {str(error) or type(error).__name__}"

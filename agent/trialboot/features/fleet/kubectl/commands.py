@@ -1,0 +1,179 @@
+"""Implements the plugin's commands. Each returns its screen, or raises `TrialbootError`."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import TypeAlias
+
+from trialboot.core.errors import TrialbootError
+from trialboot.core.gate.board import Board, Gate
+from trialboot.core.words import Said
+from trialboot.features.fleet.board_reports import mistake_rows
+from trialboot.features.fleet.kubectl.cluster import (
+    StoredBoard,
+    annotate,
+    change_board,
+    read_events,
+    read_nodes,
+    read_stored_board,
+)
+from trialboot.features.fleet.kubectl.status_screen import count, names, status_screen
+from trialboot.features.fleet.kubectl.why_screen import why_screen
+from trialboot.features.fleet.rules.decision import recalled_part
+from trialboot.features.fleet.rules.messages import entry_key
+from trialboot.features.fleet.rules.overview import Stage, Standing, standings
+from trialboot.features.fleet.rules.settings import parse_rules, recall_texts
+from trialboot.features.fleet.rules.summary import RETRY
+from trialboot.host.kubectl import Kubectl
+from trialboot.report.layout import Block, Command, Headline, Table, Tone
+
+Confirm: TypeAlias = Callable[[Sequence[Block]], None]
+"""Shows what will be done, and raises `TrialbootError` unless the user agrees."""
+
+
+def status(kubectl: Kubectl, *, all_nodes: bool) -> list[Block]:
+    """Return the state of the rollout."""
+    found, board = _read(kubectl)
+    return status_screen(found, board, kubectl.moment(), all_nodes=all_nodes)
+
+
+def why(kubectl: Kubectl, name: str) -> list[Block]:
+    """Return one node's state and its reason."""
+    found, board = _read(kubectl)
+    return why_screen(_find(found, name), board, read_events(kubectl, name), kubectl.moment())
+
+
+def pause(kubectl: Kubectl) -> list[Block]:
+    """Close the gate."""
+    before = _require_board(kubectl).board.rules.gate
+    board = change_board(kubectl, {"gate": Gate.CLOSED})
+    was = "; the gate was open" if before is Gate.OPEN else ""
+    return [
+        Headline(Tone.WARNING, "PAUSED", f"no node begins a trial, and running ones go on{was}"),
+        Table(mistake_rows(board.unread)),
+        "",
+        Command("kubectl trialboot resume", "To go on:"),
+    ]
+
+
+def resume(kubectl: Kubectl) -> list[Block]:
+    """Make the nodes take turns again."""
+    _require_board(kubectl)
+    board = change_board(kubectl, {"gate": Gate.ASKS})
+    if board.rules.gate is not Gate.ASKS:
+        raise TrialbootError(f"a mistake on the board stops all nodes: {'; '.join(board.unread)}")
+    return [Headline(Tone.GOOD, "RESUMED", "nodes take turns"), Table(mistake_rows(board.unread))]
+
+
+def retry(kubectl: Kubectl, name: str, confirm: Confirm) -> list[Block]:
+    """Request `trialboot retry` on a node; of a deleted Node, remove the entry."""
+    nodes, stored = read_nodes(kubectl), read_stored_board(kubectl)
+    board = stored.board if stored else None
+    entry = board.entry_of(name) if board else None
+    if stored and entry_key(name) in stored.data and all(node.name != name for node in nodes):
+        confirm([f"{name} is not in the cluster. Its entry, with any failure, will be removed."])
+        change_board(kubectl, {entry_key(name): None}, stored.board.version)
+        return [Headline(Tone.GOOD, "REMOVED", f"no node waits for {name} any more")]
+    standing = _find(standings(nodes, board, kubectl.moment()), name)
+    summary = standing.node.summary
+    if summary is None:
+        raise TrialbootError(
+            f"{name} is not armed, or has trialboot 0.3.0 or older: run «trialboot retry» there"
+        )
+    reports = (each for each in entry.all if each.said is not Said.SOUND) if entry else ()
+    reasons = dict.fromkeys(filter(None, (summary.failure, *(each.why for each in reports))))
+    if not reasons and standing.stage not in {Stage.FAILED, Stage.STRANDED}:
+        raise TrialbootError(f"nothing has failed on {name}")
+    what = f"{name} will withdraw its failures, and each node may try these changes again."
+    confirm([what, Table([("reason", reason) for reason in reasons], most=3)])
+    annotate(kubectl, name, RETRY, summary.token)
+    text = f"{name} reads this after its next verification, normally within 10 minutes"
+    return [Headline(Tone.GOOD, "REQUESTED", text)]
+
+
+def recall(kubectl: Kubectl, change: str, confirm: Confirm) -> list[Block]:
+    """Add a change to the board's recalls."""
+    part, stored = _parse_change(change), _require_board(kubectl)
+    if part not in stored.board.rules.recall:
+        found = standings(read_nodes(kubectl), stored.board, kubectl.moment())
+        confirm(_effects(part, found, stored.board))
+        _write_recalls(kubectl, lambda texts: [*texts, part])
+    text = f"no node tries {part}; those that accepted it go back, and ask for a reboot in turn"
+    return [Headline(Tone.WARNING, "RECALLED", text), "", Command("kubectl trialboot status")]
+
+
+def cancel_recall(kubectl: Kubectl, change: str) -> list[Block]:
+    """Remove a change from the board's recalls."""
+    part = _parse_change(change)
+    if part not in _require_board(kubectl).board.rules.recall:
+        raise TrialbootError(f"{part} is not recalled")
+    _write_recalls(kubectl, lambda texts: [text for text in texts if _parse(text) != (part,)])
+    text = f"nodes may try {part}; those that went back need «kubectl trialboot retry NODE»"
+    return [Headline(Tone.GOOD, "CANCELLED", text)]
+
+
+def _read(kubectl: Kubectl) -> tuple[list[Standing], Board | None]:
+    nodes, stored = read_nodes(kubectl), read_stored_board(kubectl)
+    board = stored.board if stored else None
+    return standings(nodes, board, kubectl.moment()), board
+
+
+def _find(found: Sequence[Standing], name: str) -> Standing:
+    for standing in found:
+        if standing.node.name == name:
+            return standing
+    raise TrialbootError(f"this cluster has no node «{name}»")
+
+
+def _require_board(kubectl: Kubectl) -> StoredBoard:
+    stored = read_stored_board(kubectl)
+    if stored is None:
+        raise TrialbootError(
+            "this cluster has no rollout board: install trialboot's chart, or apply fleet.yaml"
+        )
+    return stored
+
+
+def _parse(text: str) -> tuple[str, ...]:
+    return parse_rules({"recall": text})[0].recall
+
+
+def _parse_change(text: str) -> str:
+    """Return one part as the board names it. An invalid one would stop all nodes."""
+    parts = _parse(text)
+    if len(parts) != 1 or len(recall_texts(text)) != 1:
+        raise TrialbootError(f"«{text}» is not one change, such as «kernel 6.12.9-amd64»")
+    return parts[0]
+
+
+def _write_recalls(kubectl: Kubectl, edit: Callable[[list[str]], list[str]]) -> None:
+    """Edit the list of recalls as it is now: nodes may have written while the user was asked."""
+    stored = _require_board(kubectl)
+    texts = edit(recall_texts(stored.data.get("recall", "")))
+    change_board(kubectl, {"recall": ", ".join(texts) or None}, stored.board.version)
+
+
+def _effects(part: str, found: Sequence[Standing], board: Board) -> list[Block]:
+    """Return which nodes a recall concerns, so that a typing error shows."""
+    rules = replace(board.rules, recall=(part,))
+    having: list[str] = []
+    wanting: list[str] = []
+    older: list[str] = []
+    for each in found:
+        node, summary = each.node, each.node.summary
+        proven = (e for e in board.said_by(node.name) if e.said is Said.SOUND)
+        last = max(proven, key=lambda e: e.at, default=None)
+        kernel = f"kernel {summary.known_good if summary else node.kernel}"
+        others = (p for p in (last.candidate.parts if last else ()) if not p.startswith("kernel "))
+        if recalled_part(rules, (kernel, *others)):
+            (having if summary else older).append(node.name)
+        elif recalled_part(rules, each.parts):
+            (wanting if summary else older).append(node.name)
+    rows = (
+        ("will go back", having),
+        ("will not try it", wanting),
+        ("will ignore this", older),
+    )
+    table = [
+        (what, f"{count(len(nodes), 'node')}: {names(nodes)}") for what, nodes in rows if nodes
+    ]
+    return [f"{part} will be recalled.", Table(table) if table else "  No node shows this change."]

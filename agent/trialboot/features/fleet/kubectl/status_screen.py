@@ -1,0 +1,267 @@
+"""Lays out `kubectl trialboot status`: the state of the rollout, its nodes and its changes."""
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from datetime import timedelta
+from math import ceil
+from types import MappingProxyType
+from typing import Final
+
+from trialboot.core.facts import Unknown
+from trialboot.core.gate.board import ENOUGH, Board, Gate, Rules
+from trialboot.core.timestamp import Timestamp, seconds_since, to_the_minute
+from trialboot.features.fleet.board_reports import mistake_rows, shown_change
+from trialboot.features.fleet.rules.decision import recalled_part
+from trialboot.features.fleet.rules.messages import NAME, NAMESPACE
+from trialboot.features.fleet.rules.overview import Progress, Stage, Standing, progress
+from trialboot.report.layout import Block, Cell, Command, Headline, Table, Tone, Toned, faint
+
+MAX_NODES: Final = 30
+"""In a larger cluster only `MAX_OF_A_STAGE` nodes of each stage are listed."""
+MAX_OF_A_STAGE: Final = 5
+NEEDS_PERSON: Final = (Stage.STRANDED, Stage.SILENT, Stage.GONE, Stage.UNSURE, Stage.STALLED)
+TONES: Final[Mapping[Stage, Tone]] = MappingProxyType(
+    {
+        **dict.fromkeys(Stage, Tone.WARNING),
+        **dict.fromkeys((*NEEDS_PERSON, Stage.FAILED, Stage.WORSE), Tone.BAD),
+        Stage.STEADY: Tone.GOOD,
+        Stage.UNARMED: Tone.FAINT,
+    }
+)
+_WAITS: Final = (Stage.CLEARED, Stage.WAITING, Stage.BLOCKED, Stage.HELD)
+_MAX_NAMES: Final = 2
+_EDIT_BOARD: Final = f"kubectl -n {NAMESPACE} edit configmap {NAME}"
+_OLDER: Final = "  * trialboot 0.3.0 or older: a change that waits there is not shown"
+_Answer = tuple[Headline, str]
+"""A headline, and the command to type next; empty if there is none."""
+
+
+def status_screen(
+    found: Sequence[Standing], board: Board | None, now: Timestamp, *, all_nodes: bool = False
+) -> list[Block]:
+    """Return the screen. Without `all_nodes`, a large cluster is abridged."""
+    headline, command = next(_answers(_Fleet(found), board, now))
+    changes = [_change_row(each) for each in progress(found, board, now)]
+    header = ("CHANGE", "PROVEN", "TRYING", "WAITING", "FAILED", "")
+    rules = _describe_rules(board.rules) if board else "none: nodes take no turns"
+    has_older = any(_is_older(each) for each in found)
+    return [
+        headline,
+        "",
+        *_node_blocks(found, now, all_nodes=all_nodes),
+        "",
+        Table(changes, header if changes else ()),
+        "",
+        Table([("board", rules), *mistake_rows(board.unread if board else ())]),
+        faint(_OLDER) if has_older else "",
+        "",
+        Command(command) if command else "",
+    ]
+
+
+def _short_change(parts: Sequence[str]) -> str:
+    """Return a change in a few characters: its kernel or first part, and how many more it has."""
+    first = shown_change(parts).partition(", ")[0].removeprefix("kernel ")
+    return f"{first} +{len(parts) - 1}" if len(parts) > 1 else first
+
+
+def detail_of(standing: Standing, now: Timestamp) -> str:
+    """Return the reason for a node's stage, with its times."""
+    node = standing.node
+    until = standing.until and f"until {_describe_end(standing.until, now)}"
+    if until and standing.stage is Stage.WAITING:
+        until = f"not before {_describe_end(standing.until, now)}"
+    is_calm = standing.stage in {Stage.STEADY, *_WAITS}
+    facts = (
+        standing.why,
+        standing.since and f"since {to_the_minute(standing.since)}",
+        until,
+        "a retry is requested" if node.is_retry_requested else "",
+        "cordoned" if is_calm and node.is_cordoned else "",
+        "" if node.is_ready else "not Ready",
+    )
+    return "; ".join(filter(None, facts))
+
+
+def count(number: int, noun: str) -> str:
+    """Return a number with its noun: `1 node`, `2 nodes`."""
+    return f"{number} {noun}{'' if number == 1 else 's'}"
+
+
+def names(nodes: Iterable[str]) -> str:
+    """Return the first few names, and how many more there are."""
+    every = sorted(nodes)
+    more = len(every) - _MAX_NAMES
+    return ", ".join(every[:_MAX_NAMES]) + (f" and {more} more" if more > 0 else "")
+
+
+def _describe_end(at: Timestamp, now: Timestamp) -> str:
+    minutes = ceil(seconds_since(now, at) / 60)
+    return f"{to_the_minute(at)} ({f'in {_duration(60 * minutes)}' if minutes > 0 else 'due'})"
+
+
+def _duration(seconds: float) -> str:
+    """Format a duration as the board's settings have it: `1h30m`."""
+    whole = timedelta(seconds=seconds)
+    amounts = (whole.days, whole.seconds // 3600, whole.seconds // 60 % 60, whole.seconds % 60)
+    return "".join(f"{n}{unit}" for n, unit in zip(amounts, "dhms", strict=True) if n) or "0"
+
+
+# --- the first line -----------------------------------------------------------------------------
+
+
+class _Fleet:
+    """The standings of all nodes, by stage."""
+
+    def __init__(self, found: Sequence[Standing]) -> None:
+        self._found = found
+
+    def at(self, *stages: Stage) -> list[Standing]:
+        """Return the nodes at these stages, in the order of the stages."""
+        return [each for stage in stages for each in self._found if each.stage is stage]
+
+    def tally(self, *stages: Stage) -> str:
+        """Return how many nodes are at each of these stages: `1 trying, 2 waiting`."""
+        return ", ".join(f"{len(self.at(stage))} {stage}" for stage in stages if self.at(stage))
+
+
+def _answers(fleet: _Fleet, board: Board | None, now: Timestamp) -> Iterator[_Answer]:
+    """Yield each true headline, the most urgent first. There is always one."""
+    rules = board.rules if board else Rules()
+    yield from _needs_person(fleet, rules)
+    if rules.gate is Gate.CLOSED:
+        busy = fleet.tally(Stage.TRYING, Stage.SOAKING, Stage.FAILED, Stage.RECALLED, *_WAITS)
+        text = f"no node begins a trial{busy and f'; {busy}'}"
+        yield Headline(Tone.WARNING, "PAUSED", text), "kubectl trialboot resume"
+    yield from _setbacks(fleet, rules)
+    yield from _rollout(fleet, board, now)
+    if steady := fleet.at(Stage.STEADY):
+        text = f"no change is under way on {count(len(steady), 'armed node')}"
+        yield Headline(Tone.GOOD, "STEADY", text), ""
+    yield Headline(Tone.WARNING, "NOT ARMED", "trialboot is armed on no node of this cluster"), ""
+
+
+def _why(standing: Standing) -> str:
+    return f"kubectl trialboot why {standing.node.name}"
+
+
+def _names_of(found: Iterable[Standing]) -> str:
+    return names(each.node.name for each in found)
+
+
+def _needs_person(fleet: _Fleet, rules: Rules) -> Iterator[_Answer]:
+    if urgent := fleet.at(*NEEDS_PERSON):
+        first, *others = urgent
+        more = f"; see also {_names_of(others)}" if others else ""
+        yield (
+            Headline(Tone.BAD, "NEEDS YOU", f"{first.node.name} is {first.stage}{more}"),
+            _why(first),
+        )
+    if isinstance(rules.gate, Unknown):
+        text = "no node begins a trial, because of a mistake on the board"
+        yield Headline(Tone.BAD, "NEEDS YOU", text), _EDIT_BOARD
+
+
+def _setbacks(fleet: _Fleet, rules: Rules) -> Iterator[_Answer]:
+    """Yield the headlines for recalls, failures, and nodes that got worse."""
+    if recalled := fleet.at(Stage.RECALLED):
+        text = f"{count(len(recalled), 'node')} still to go back: {_names_of(recalled)}"
+        yield Headline(Tone.WARNING, "RECALLING", text), ""
+    yield from _failures(fleet, rules)
+    if worse := fleet.at(Stage.WORSE):
+        text = f"{_names_of(worse)} got worse, with no change to blame"
+        yield Headline(Tone.BAD, "WORSE", text), _why(worse[0])
+
+
+def _failures(fleet: _Fleet, rules: Rules) -> Iterator[_Answer]:
+    """Yield the headline for a failed change, unless nodes have moved on to another one."""
+    blocked = [each for each in fleet.at(Stage.BLOCKED) if not recalled_part(rules, each.parts)]
+    going = fleet.at(Stage.TRYING, Stage.SOAKING, Stage.CLEARED)
+    for first in (*blocked, *fleet.at(Stage.FAILED))[:1]:
+        failed, exposed = _sharing(fleet.at(Stage.FAILED), first), _sharing(going, first)
+        where = f" on {_names_of(failed)}" if failed else ""
+        text = f"{shown_change(first.parts) or 'a change'} has failed{where}"
+        command = _why((*failed, first)[0])
+        if exposed:
+            more = f"{count(len(exposed), 'node')} may still run it"
+            yield Headline(Tone.BAD, "FAILED", f"{text}; {more}"), command
+        elif blocked or not going:
+            more = f"; {count(len(blocked), 'node')} will not try it" if blocked else ""
+            yield Headline(Tone.BAD, "STOPPED", f"{text}{more}"), command
+
+
+def _sharing(found: Iterable[Standing], one: Standing) -> list[Standing]:
+    return [each for each in found if each is one or {*each.parts} & {*one.parts}]
+
+
+def _rollout(fleet: _Fleet, board: Board | None, now: Timestamp) -> Iterator[_Answer]:
+    stages = (Stage.TRYING, Stage.SOAKING, *_WAITS)
+    busy = fleet.at(*stages)
+    if not busy:
+        return
+    first, *others = dict.fromkeys(shown_change(each.parts) or "a change" for each in busy)
+    what = count(len(others) + 1, "change") if others else first
+    changes = (each for each in progress(busy, board, now) if each.trying or each.waiting)
+    proven = len({name for each in changes for name in each.proven})
+    tally = f"{f'{proven} proven, ' if proven else ''}{fleet.tally(*stages)}"
+    if fleet.at(Stage.TRYING, Stage.SOAKING):
+        yield Headline(Tone.GOOD, "ROLLING OUT", f"{what}: {tally}"), ""
+    elif cleared := fleet.at(Stage.CLEARED):
+        text = f"{what} needs a reboot of {_names_of(cleared)}"
+        yield Headline(Tone.WARNING, "WAITING", text), ""
+    else:
+        yield Headline(Tone.WARNING, "WAITING", f"{what}: {tally}"), _why(busy[0])
+
+
+# --- tables -------------------------------------------------------------------------------------
+
+
+def _node_blocks(found: Sequence[Standing], now: Timestamp, *, all_nodes: bool) -> list[Block]:
+    seen: Counter[Stage] = Counter()
+    rows = []
+    for each in found:
+        seen[each.stage] += 1
+        if all_nodes or len(found) <= MAX_NODES or seen[each.stage] <= MAX_OF_A_STAGE:
+            rows.append(_node_row(each, now))
+    hidden = (f"{seen[s] - MAX_OF_A_STAGE} {s}" for s in Stage if seen[s] > MAX_OF_A_STAGE)
+    more = f"  … and {', '.join(hidden)}; --all lists them" if len(rows) < len(found) else ""
+    return [Table(rows, ("NODE", "STATE", "KNOWN-GOOD", "CHANGE", "DETAIL"), most=3), more]
+
+
+def _node_row(standing: Standing, now: Timestamp) -> tuple[Cell, ...]:
+    node, stage = standing.node, standing.stage
+    state = Toned(TONES[stage], stage, "*" if _is_older(standing) else "")
+    change = _short_change(standing.parts) or "-"
+    if stage in {Stage.WAITING, Stage.BLOCKED}:  # the cause has a row of its own
+        standing = replace(standing, why=standing.why.partition(": ")[0])
+    good = node.summary.known_good if node.summary else node.kernel and f"(runs {node.kernel})"
+    return node.name, state, good or "-", change, detail_of(standing, now)
+
+
+def _is_older(standing: Standing) -> bool:
+    return standing.node.summary is None and standing.stage not in {Stage.UNARMED, Stage.GONE}
+
+
+def _change_row(change: Progress) -> tuple[Cell, ...]:
+    proven = len(change.proven)
+    where = f"on {names(change.failed)}" if change.failed else ""
+    return (
+        shown_change(change.parts),
+        f"{proven}+" if proven >= ENOUGH else str(proven),  # later nodes write no entry
+        str(len(change.trying)),
+        str(len(change.waiting)),
+        Toned(Tone.BAD if change.failed else Tone.PLAIN, str(len(change.failed))),
+        "; ".join(filter(None, (where, "recalled" if change.is_recalled else ""))),
+    )
+
+
+def _describe_rules(rules: Rules) -> str:
+    settings = (
+        f"gate {'not known' if isinstance(rules.gate, Unknown) else rules.gate}",
+        f"soak {_duration(rules.soak)}",
+        f"failures {rules.failures}" if rules.failures > 1 else "",
+        f"first {', '.join(rules.first)}" if rules.first else "",
+        f"recall {', '.join(rules.recall)}" if rules.recall else "",
+    )
+    return "; ".join(filter(None, settings))

@@ -1,0 +1,96 @@
+"""Lays out `kubectl trialboot why NODE`: one node's state, its reason, and what to do."""
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from trialboot.core.candidate import Candidate
+from trialboot.core.gate.board import Asked, Board, Gate, Permission
+from trialboot.core.timestamp import Timestamp, to_the_minute
+from trialboot.core.words import Answer
+from trialboot.features.fleet.board_reports import mistake_rows, report_blocks, shown_change
+from trialboot.features.fleet.kubectl.status_screen import TONES, detail_of
+from trialboot.features.fleet.rules.cluster_nodes import ClusterNode
+from trialboot.features.fleet.rules.decision import said_of
+from trialboot.features.fleet.rules.overview import Stage, Standing
+from trialboot.report.fleet_state import fleet_of
+from trialboot.report.layout import Block, Command, Headline, Table
+
+MAX_EVENTS: Final = 5
+_ON_THE_NODE: Final = (Stage.STRANDED, Stage.UNSURE, Stage.WORSE, Stage.HELD)
+
+
+def why_screen(
+    standing: Standing, board: Board | None, events: Sequence[Mapping[str, Any]], now: Timestamp
+) -> list[Block]:
+    """Return the screen. `events` are trialboot's Event objects for this node."""
+    node, stage = standing.node, standing.stage
+    detail = detail_of(standing, now)
+    rows = (
+        ("running", node.kernel),
+        ("known-good", node.summary.known_good if node.summary else ""),
+        ("change", shown_change(standing.parts)),
+        ("Node", "" if stage is Stage.GONE else _describe_node(node)),
+        ("condition", node.reason and f"{node.reason}: {node.message}"),
+    )
+    return [
+        Headline(TONES[stage], stage.upper(), f"{node.name}: {detail}" if detail else node.name),
+        "",
+        Table([row for row in rows if row[1]], most=4),
+        "",
+        *(_reports(standing, board, now) if board and standing.parts else ()),
+        "",
+        *_event_blocks(events),
+        "",
+        Table(mistake_rows(board.unread if board else ())),
+        "",
+        _advice(standing, board),
+    ]
+
+
+def _describe_node(node: ClusterNode) -> str:
+    facts = (
+        "Ready" if node.is_ready else "not Ready",
+        "cordoned" if node.is_cordoned else "",
+        "control plane" if node.is_control_plane else "",
+    )
+    return ", ".join(filter(None, facts))
+
+
+def _reports(standing: Standing, board: Board, now: Timestamp) -> list[Block]:
+    """Return the reports of all nodes on this node's change, as the node itself shows them."""
+    summary = standing.node.summary
+    asked = Asked(
+        at=now,
+        permission=Permission(answer=Answer.WAIT, why=standing.why),
+        candidate=Candidate(parts=standing.parts, like=summary.like if summary else ""),
+        entries=said_of(board, standing.parts),
+        soak=board.rules.soak,
+    )
+    return report_blocks(fleet_of(asked) or {}) if asked.entries else []
+
+
+def _event_blocks(events: Sequence[Mapping[str, Any]]) -> list[Block]:
+    found = sorted(
+        tuple(str(event.get(key) or "") for key in ("lastTimestamp", "reason", "message"))
+        for event in events
+    )
+    rows = [(to_the_minute(at), reason, text) for at, reason, text in found[-MAX_EVENTS:]]
+    return [Table(rows, ("TIME", "EVENT", ""), most=3)] if rows else []
+
+
+def _advice(standing: Standing, board: Board | None) -> Block:
+    node, stage = standing.node, standing.stage
+    retry = f"kubectl trialboot retry {node.name}"
+    if stage is Stage.GONE:
+        return Command(retry, "To remove its entry, so that the others go on:")
+    if stage is Stage.FAILED and not node.is_retry_requested:
+        label = "If the change was not to blame"
+        if node.summary:
+            return Command(retry, f"{label}:")
+        return Command("sudo trialboot retry", f"{label}, on {node.name}:")
+    if stage in _ON_THE_NODE:
+        return Command("trialboot why", f"On {node.name}, run:")
+    if stage is Stage.WAITING and board and board.rules.gate is Gate.CLOSED:
+        return Command("kubectl trialboot resume")
+    is_hidden = stage in {Stage.SILENT, Stage.STALLED}
+    return Command(f"kubectl describe node {node.name}") if is_hidden else ""

@@ -1,0 +1,302 @@
+"""trialboot-fleet.service: polls the rollout board, and keeps this node's entry up to date.
+
+The daemon starts it at the times that `rules/poll_times.py` computes. With a FleetLock server
+there is no board: this worker reserves a slot for `may-reboot`, and gives slots back.
+"""
+
+from dataclasses import replace
+from typing import Final
+
+from trialboot.cluster.api import Api
+from trialboot.cluster.node import node_name
+from trialboot.cluster.view import has_control_plane_role, read_node_and_pods
+from trialboot.config import Config, read_config
+from trialboot.core.dataclass import dataclass
+from trialboot.core.errors import ClusterAwayError, ClusterError, HostError
+from trialboot.core.facts import Unknown
+from trialboot.core.gate.armed import armed, armed_since
+from trialboot.core.gate.board import Asked, Board, Candidate, Entry, Membership, Permission
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_since
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.values import Trial
+from trialboot.core.words import Answer
+from trialboot.features.fleet import fleetlock_client
+from trialboot.features.fleet.board_client import has_policies, read_board, settle_entry
+from trialboot.features.fleet.rules.decision import said_of
+from trialboot.features.fleet.rules.own_entry import ThisNode, is_soaking, own_entry, refusal_of
+from trialboot.features.fleet.rules.poll import Looked, find, known_in, remember
+from trialboot.features.fleet.rules.poll_times import why_keep_slot
+from trialboot.features.fleet.rules.recall import recall_of
+from trialboot.features.fleet.rules.reservation import (
+    Reservation,
+    held_since,
+    is_flag_useless,
+    is_overdue,
+    released,
+    renewed,
+    why_in_vain,
+)
+from trialboot.features.fleet.soak import judge_soak
+from trialboot.features.fleet.stored_state import (
+    LOOKED,
+    RESERVATION,
+    read_candidate_of,
+    read_is_control_plane,
+    read_reservation,
+)
+from trialboot.host.door import Host
+from trialboot.host.output import complain
+from trialboot.host.record_repair import repair
+from trialboot.workers import service
+from trialboot.writers import reboot_flag, store
+from trialboot.writers.store import REBOOT_INTENT
+
+_NO_BOARD: Final = Permission(answer=Answer.OFF, why="this cluster has no board")
+_NOT_ASKED: Final = Permission(
+    answer=Answer.GO, why="«trialboot may-reboot» asks the FleetLock server for a slot first"
+)
+_HAS_SLOT: Final = Permission(answer=Answer.GO, why="this node has reserved a FleetLock slot")
+_INTENT_LASTS: Final = 60.0
+"""Seconds for which `may-reboot` may still be waiting for its reservation."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Result:
+    """The result of one poll. Without a board it only records that there is none."""
+
+    asked: Asked
+    looked: Looked
+    has_policies: bool | None = None
+
+
+def work(host: Host) -> None:
+    """Poll the board, or reserve or return a FleetLock slot, depending on the configuration."""
+    config = read_config(host)
+    if config.fleet.lock:
+        if not _reserve_slot(host, config):
+            _give_slot_back(host, config)
+    elif config.node.enabled:
+        _poll_board(host, config)
+    else:  # a node that asks nobody must not wait for an answer
+        _remember(host, seen=False)
+
+
+def _poll_board(host: Host, config: Config) -> None:
+    """Poll the board. Once seen, it counts as present until the API server says otherwise."""
+    trial, before = _read_trial(host), store.load_membership(host)
+    candidate, seen = armed(trial), before.seen
+    without = Asked(
+        at=host.moment(),
+        permission=_NO_BOARD,
+        fingerprint=candidate.boot_set.fingerprint if candidate else None,
+    )
+    result = _Result(asked=without, looked=Looked(boot=host.boot_id()))
+    try:
+        with Api(host, config.node.kubeconfig or None) as api:
+            board = read_board(api)
+            seen = board is not None
+            if board is not None:
+                member = _with_soak(host, api, board, _member(host, config, api, trial, before))
+                found = _settle(host, api, board, member, result)
+                seen, result = found is not None, found or result
+    except ClusterError as error:
+        if seen:
+            permission = Permission(answer=Answer.AWAY, why=str(error))
+            _store_answer(host, replace(without, permission=permission))
+            _remember(host, seen=True, at=NEVER)
+        if seen or isinstance(error, ClusterAwayError):
+            raise
+        # Otherwise there is no board: this host has no cluster, or its nodes may not read one.
+    _store_answer(host, result.asked)
+    store.save(host, LOOKED, result.looked)
+    _remember(host, seen=seen, at=result.asked.at, policies=result.has_policies)
+
+
+def _member(host: Host, config: Config, api: Api, trial: Trial, before: Membership) -> ThisNode:
+    since, candidate = armed_since(trial), armed(trial)
+    outlook = store.load(host, store.OUTLOOK, Outlook)
+    node, reservation = node_name(api, config.node.name or None), read_reservation(host, trial)
+    is_control_plane = read_is_control_plane(host)
+    if is_control_plane is None and candidate:
+        is_control_plane = has_control_plane_role(api, node)
+    # Package hooks requested the reboot that did not try the candidate, and will not ask again.
+    can_call = not is_flag_useless(reservation, control_plane=bool(is_control_plane))
+    is_missed = is_overdue(trial, api.moment(), host.uptime())
+    return ThisNode(
+        node=node,
+        trial=trial,
+        claim=before.claim,
+        wanted=read_candidate_of(host, candidate) if candidate else Unknown("nothing is armed"),
+        since=since,
+        refused=refusal_of(trial, outlook if isinstance(outlook, Outlook) else None),
+        late=config.fleet.late_seconds,
+        must_call=can_call and is_missed and not reboot_flag.is_others(host),
+        is_control_plane=is_control_plane,
+        reserved=held_since(reservation, host.moment()),
+        in_vain=why_in_vain(reservation),
+    )
+
+
+def _with_soak(host: Host, api: Api, board: Board, member: ThisNode) -> ThisNode:
+    """Add what the API server shows of this node's work, if others wait for its soak."""
+    now, claim = api.moment(), member.claim
+    after = board.with_entry(member.node, own_entry(board, member, now=now))
+    if claim is None or not is_soaking(after, member.node, claim, now):
+        return member
+    view = read_node_and_pods(api, member.node, host.boot_id())
+    observed = judge_soak(host, view, claim.fingerprint, soak=board.rules.soak, now=now)
+    return replace(member, observed=observed)
+
+
+def _settle(
+    host: Host, api: Api, board: Board, member: ThisNode, empty: _Result
+) -> _Result | None:
+    """Update this node's entry and its reservation, and return the answer that goes with them.
+
+    None if the board was deleted meanwhile.
+    """
+    now, trial, findings = api.moment(), member.trial, []
+    candidate, reservation = armed(trial), read_reservation(host, trial)
+    must_reserve = candidate is not None and bool(
+        member.is_control_plane or reservation or is_overdue(trial, now, host.uptime())
+    )
+    renews = must_reserve and _take_intent(host)
+
+    def decide(board: Board) -> Entry | None:
+        reserved = host.moment() if renews else member.reserved
+        is_given = find(board, member, now=now).permission.is_given
+        this = replace(member, reserved=reserved if is_given else NEVER)
+        findings.append((this, find(board, this, now=now)))
+        return findings[-1][1].entry
+
+    settled = settle_entry(api, board, member.node, decide)
+    if settled is None:
+        return None
+    (this, finding), subject = findings[-1], _subject(member)
+    _store_reservation(host, trial, this.reserved, reservation)
+    parts = subject.parts if subject else ()
+    asked = replace(
+        empty.asked,
+        permission=finding.permission,
+        candidate=subject,
+        entries=said_of(settled, parts) if parts else (),
+        soak=settled.rules.soak,
+        mistakes=settled.unread,
+        recall=recall_of(settled.rules, trial, member.claim),
+        return_turn=finding.return_turn,
+        must_reserve=must_reserve,
+        reserved_at=this.reserved,
+    )
+    # This query is not urgent, and a waiting node sends enough requests already.
+    policies = store.load_membership(host).has_policies
+    should_ask = policies is not True and candidate is None
+    return _Result(
+        asked=asked,
+        looked=remember(settled, this, finding, boot=empty.looked.boot, now=now),
+        has_policies=_ask_policies(api) if should_ask else policies,
+    )
+
+
+def _take_intent(host: Host) -> bool:
+    """Return whether `may-reboot` has just asked for a reservation, and delete its request."""
+    asked_at = store.load(host, REBOOT_INTENT, str)
+    if not isinstance(asked_at, str):
+        return False
+    store.remove(host, REBOOT_INTENT)
+    return seconds_since(Timestamp(asked_at), host.moment()) < _INTENT_LASTS
+
+
+def _store_reservation(
+    host: Host, trial: Trial, reserved: Timestamp, before: Reservation | None
+) -> None:
+    """Store since when this node holds its turn; `reserved` is empty if it does not."""
+    candidate, after = armed(trial), released(before)
+    if candidate and reserved:
+        after = renewed(before, trial, candidate, reserved)
+    if after is None and host.exists(RESERVATION):
+        store.remove(host, RESERVATION)
+    elif after != before:
+        store.save(host, RESERVATION, after)
+
+
+def _ask_policies(api: Api) -> bool | None:
+    """Return `has_policies`, or None if the query fails; that delays no candidate."""
+    try:
+        return has_policies(api)
+    except ClusterError as error:
+        complain(f"whether this cluster can guard its board is not known: {error}")
+        return None
+
+
+def _subject(member: ThisNode) -> Candidate | None:
+    """Return the candidate to report on: the armed one, the refused one, or the last tried."""
+    if armed(member.trial) is None:
+        last = member.refused or member.claim
+        return last.candidate if last else None
+    return member.wanted if isinstance(member.wanted, Candidate) else None
+
+
+def _store_answer(host: Host, asked: Asked) -> None:
+    service.save_if_possible(lambda: store.save(host, store.ASKED, asked, mode=0o644))
+
+
+def _remember(
+    host: Host, *, seen: bool, at: Timestamp = NEVER, policies: bool | None = None
+) -> None:
+    """Update the membership record, keeping the current values of its other fields."""
+    repair(host, store.MEMBERSHIP, Membership)
+    if isinstance(store.load(host, store.MEMBERSHIP, Membership), Unknown):
+        store.set_aside(host, store.MEMBERSHIP)
+    now = store.load_membership(host)
+    after = replace(
+        now,
+        seen=seen,
+        looked_at=at or now.looked_at,
+        has_policies=now.has_policies if policies is None else policies,
+    )
+    if after != now:
+        store.save(host, store.MEMBERSHIP, after)
+
+
+def _read_trial(host: Host) -> Trial:
+    return known_in(store.read_trial(host), host.boot_id())
+
+
+# --- FleetLock ----------------------------------------------------------------------------------
+
+
+def _reserve_slot(host: Host, config: Config) -> bool:
+    """Answer `may-reboot` once a reboot has missed the candidate; return whether a slot is held.
+
+    A server cannot be asked without taking a slot, so it is asked only on behalf of `may-reboot`.
+    """
+    trial, now = _read_trial(host), host.moment()
+    candidate, before = armed(trial), read_reservation(host, trial)
+    reserved = held_since(before, now)
+    if candidate is None or not is_overdue(trial, now, host.uptime()):
+        _store_reservation(host, trial, reserved, before)
+        return bool(reserved)
+    permission = _HAS_SLOT if reserved else _NOT_ASKED
+    if why := why_in_vain(before):
+        permission = Permission(answer=Answer.WAIT, why=why)
+    elif _take_intent(host):
+        store.remove(host, LOOKED)  # the slot is given back later, even if the answer is lost
+        permission = fleetlock_client.take_slot(host, config.fleet.lock, config.fleet.group)
+        reserved = now if permission.is_given else NEVER
+    _store_reservation(host, trial, reserved, before)
+    asked = Asked(at=now, permission=permission, fingerprint=candidate.boot_set.fingerprint)
+    _store_answer(host, replace(asked, must_reserve=True, reserved_at=reserved))
+    return bool(reserved)
+
+
+def _give_slot_back(host: Host, config: Config) -> None:
+    """Give the slot back, unless this node has to keep it: then the daemon tries again later."""
+    trial, claim = _read_trial(host), store.load_membership(host).claim
+    if why_keep_slot(trial, claim, now=host.moment(), uptime=host.uptime()):
+        return
+    node = fleetlock_client.read_node_id(host)
+    if isinstance(node, Unknown):
+        raise HostError(f"no slot is given back: {node.why}")
+    fleetlock_client.steady_state(config.fleet.lock, config.fleet.group, node)
+    store.save(host, LOOKED, Looked(boot=host.boot_id()))
+    _remember(host, seen=store.load_membership(host).seen, at=host.moment())

@@ -1,0 +1,49 @@
+"""Parses Node objects as an administrator lists them."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from trialboot.core.dataclass import dataclass
+from trialboot.core.trial.node import CONDITION, CONTROL_PLANE_ROLES
+from trialboot.features.fleet.rules.summary import RETRY, SUMMARY, NodeSummary, parse_summary
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ClusterNode:
+    """What a Node object shows of a node's boot."""
+
+    name: str
+    kernel: str = ""
+    """The running release, as the kubelet last reported it."""
+    is_ready: bool = True
+    is_cordoned: bool = False
+    is_control_plane: bool = False
+    reason: str = ""
+    message: str = ""
+    """`reason` and `message` are those of our condition; empty without one."""
+    summary: NodeSummary | None = None
+    """None on a node that is not armed, and with releases up to 0.3.0."""
+    is_retry_requested: bool = False
+
+
+def parse_node(found: Mapping[str, Any]) -> ClusterNode:
+    """Parse one Node object."""
+    metadata, status = _table(found, "metadata"), _table(found, "status")
+    annotations = _table(metadata, "annotations")
+    conditions = {each.get("type"): each for each in status.get("conditions") or ()}
+    ours, summary = _table(conditions, CONDITION), parse_summary(annotations.get(SUMMARY, ""))
+    return ClusterNode(
+        name=metadata.get("name", ""),
+        kernel=_table(status, "nodeInfo").get("kernelVersion", ""),
+        is_ready=_table(conditions, "Ready").get("status") == "True",
+        is_cordoned=bool(_table(found, "spec").get("unschedulable")),
+        is_control_plane=not CONTROL_PLANE_ROLES.isdisjoint(_table(metadata, "labels")),
+        reason=ours.get("reason", ""),
+        message=ours.get("message", ""),
+        summary=summary,
+        is_retry_requested=summary is not None and annotations.get(RETRY) == summary.token,
+    )
+
+
+def _table(found: Mapping[str, Any], key: str) -> Mapping[str, Any]:
+    return found.get(key) or {}

@@ -1,0 +1,80 @@
+"""Defines the requests and parses the answers of FleetLock, the protocol of Zincati.
+
+A node asks for a slot before it reboots, and releases it when it is healthy again.
+"""
+
+import hmac
+import json
+from typing import Any, Final
+
+from trialboot.core.facts import Unknown
+from trialboot.core.gate.board import Permission
+from trialboot.core.regex import regex
+from trialboot.core.words import Answer
+
+HEADERS: Final = {
+    "fleet-lock-protocol": "true",  # a server refuses a request without it
+    "Content-Type": "application/json",
+    "User-Agent": "trialboot",
+}
+
+_MACHINE_ID: Final = regex(r"[0-9a-f]{32}")
+_ZINCATI: Final = bytes.fromhex("de35106b6ec24688b63afddaa156679b")
+"""Zincati's application id. With our own, a host that runs both would count as two holders."""
+_OK: Final = 200
+_MAX_WORDS: Final = 200
+
+
+def node_id(machine_id: str) -> str | Unknown:
+    """Return the id by which Zincati names the host with this `/etc/machine-id`.
+
+    It equals the output of `systemd-id128 machine-id --app-specific=`, so the machine id stays
+    secret.
+    """
+    text = machine_id.strip()
+    if not _MACHINE_ID.fullmatch(text):
+        return Unknown("/etc/machine-id does not hold 32 hexadecimal digits")
+    digest = bytearray(hmac.digest(bytes.fromhex(text), _ZINCATI, "sha256")[:16])
+    digest[6] = digest[6] & 0x0F | 0x40  # the version of a UUID, and its variant (RFC 9562)
+    digest[8] = digest[8] & 0x3F | 0x80
+    return digest.hex()
+
+
+def request_body(group: str, node: str) -> bytes:
+    """Return the body of each request, which identifies the client."""
+    return json.dumps({"client_params": {"id": node, "group": group}}).encode()
+
+
+def parse_permission(status: int, raw: bytes) -> Permission:
+    """Parse the answer to a pre-reboot request. Only 200 grants permission."""
+    if status == _OK:
+        return Permission(answer=Answer.GO, why="the FleetLock server gave this node a slot")
+    if words := _parse_refusal(raw):
+        return Permission(answer=Answer.WAIT, why=f"the FleetLock server gives no slot: {words}")
+    return Permission(answer=Answer.AWAY, why=f"no FleetLock server: {_strange(status)}")
+
+
+def why_kept(status: int, raw: bytes) -> str:
+    """Return why a server did not release a slot; empty if it did, or this node had none."""
+    return "" if status == _OK else _parse_refusal(raw) or _strange(status)
+
+
+def _strange(status: int) -> str:
+    """Describe an answer that has no message. A redirect is not followed."""
+    is_elsewhere = 300 <= status < 400  # noqa: PLR2004  the class 3xx of HTTP
+    return f"it answers {status}{', go elsewhere' if is_elsewhere else ''}"
+
+
+def _parse_refusal(raw: bytes) -> str:
+    """Return the server's message as one line; empty if this is not a FleetLock answer."""
+    try:
+        answer: Any = json.loads(raw)
+    except (ValueError, RecursionError):
+        return ""
+    if not isinstance(answer, dict):
+        return ""
+    found = next((answer[key] for key in ("value", "kind") if answer.get(key)), "")
+    if not isinstance(found, str):
+        return ""
+    words = "".join(letter if letter.isprintable() else " " for letter in found).strip()
+    return words if len(words) <= _MAX_WORDS else f"{words[: _MAX_WORDS - 1]}…"

@@ -1,0 +1,147 @@
+"""Identifies a candidate and a node by values that are equal on all hosts with the same packages.
+
+A fingerprint is unsuitable, because it covers the initrd and the modules that each host builds
+itself, and the UUID of its root file system.
+"""
+
+import hashlib
+from collections.abc import Iterable, Mapping
+from typing import Final
+
+from trialboot.core.facts import Package, Unknown
+from trialboot.core.nextboot.change import Change, Kind
+from trialboot.core.nextboot.facts import Interface
+from trialboot.core.nextboot.snapshot import BootDetail
+from trialboot.core.regex import regex
+from trialboot.core.verify.contract import CniPromise, Contract
+from trialboot.core.words import SHOWN_DIGITS
+from trialboot.features.fleet.rules.messages import json_size, printable
+
+MAX_OF_A_KIND: Final = 12
+"""The maximum number of parts of one kind. More are merged into one part with a digest."""
+ROOM: Final[Mapping[str, int]] = {"kernel": 300, "firmware": 1200, "module": 600, "argument": 600}
+"""The bytes that each kind of part may use in an entry. Parts that need more are merged too."""
+
+_FIRMWARE: Final = frozenset({Kind.FIRMWARE_USED, Kind.FIRMWARE_NOT_KNOWN})
+_FOREIGN: Final = ("updates/", "extra/", "weak-updates/")
+"""Folders of a module tree whose modules do not come with the kernel."""
+_MAKES_INITRDS: Final = regex(
+    r"firmware-.*|linux-firmware.*|.*-microcode|microcode_ctl|initramfs-tools.*|dracut.*"
+    r"|udev|systemd(-udev)?|kmod|mdadm|lvm2|cryptsetup(-.*)?|busybox(-.*)?|klibc-utils|libklibc"
+)
+
+
+def parts_of(
+    before: BootDetail,
+    after: BootDetail,
+    rows: Iterable[Change],
+    packages: Iterable[Package] | Unknown = (),
+) -> tuple[str, ...]:
+    """Return what a boot set changes, sorted; empty only if it is the same as `before`.
+
+    `before` and `after` must have their `build` set, and `rows` are the changes between them.
+    `packages` are all installed packages. They identify the change if the only files that differ
+    are built on each host.
+    """
+    if before.boot_set.fingerprint == after.boot_set.fingerprint:
+        return ()
+    kinds = {
+        "kernel": _kernel(before, after),
+        "firmware": _firmware(after, rows),
+        "module": _modules(before, after),
+        "argument": _arguments(before, after),
+    }
+    parts = sorted(part for kind, found in kinds.items() for part in _few(kind, found))
+    return tuple(parts) or (_initrd(after, packages),)
+
+
+def cohort_of(
+    interfaces: Iterable[Interface] | Unknown,
+    contract: Contract | None,
+    label: str,
+    machine: str = "",
+    *,
+    has_cni: bool = False,
+) -> str:
+    """Return an id shared by the nodes on which a candidate can be expected to behave the same.
+
+    Such nodes have the same drivers of physical interfaces, CNI, operator's label, and `machine`,
+    which is the architecture as in uname(2). The id is empty for a node that `has_cni` but no
+    contract yet, because it would change as soon as the contract is learned.
+    """
+    if has_cni and contract is None:
+        return ""
+    found = () if isinstance(interfaces, Unknown) else interfaces
+    cni = contract.cni if contract else CniPromise()
+    return _digest(
+        (
+            f"machine {machine}",
+            f"label {label}",
+            *sorted({f"driver {interface.driver}" for interface in found if interface.bus}),
+            *sorted({f"plugin {name}" for name in cni.plugins}),
+            *sorted({f"agent {agent} {image}" for agent, image in cni.images}),
+        )
+    )
+
+
+# --- what differs -------------------------------------------------------------------------------
+
+
+def _few(kind: str, found: Iterable[str]) -> list[str]:
+    parts = sorted({printable(part) for part in found})
+    if len(parts) <= MAX_OF_A_KIND and sum(map(json_size, parts)) <= ROOM[kind]:
+        return parts
+    return [f"{kind} x{len(parts)} {_digest(parts)}"]
+
+
+def _digest(texts: Iterable[str]) -> str:
+    return hashlib.sha256("\n".join(texts).encode("utf-8", "replace")).hexdigest()[:SHOWN_DIGITS]
+
+
+def _kernel(before: BootDetail, after: BootDetail) -> list[str]:
+    """Name the kernel by its banner: an image that the host has signed has another hash."""
+    old, new = before.boot_set, after.boot_set
+    is_same_build = bool(after.build) and before.build == after.build
+    if old.kernel == new.kernel or (old.release == new.release and is_same_build):
+        return []
+    return [f"kernel {new.release} {after.build or new.kernel[:SHOWN_DIGITS]}"]
+
+
+def _firmware(after: BootDetail, rows: Iterable[Change]) -> list[str]:
+    """Name the changed firmware files that a loaded module requests, or may request."""
+    files = dict(after.firmware.files)
+    paths = [row.subject for row in rows if row.kind in _FIRMWARE]
+    return [f"firmware {path} {files.get(path, 'gone')[:SHOWN_DIGITS]}" for path in paths]
+
+
+def _modules(before: BootDetail, after: BootDetail) -> list[str]:
+    """Name changed out-of-tree modules in use, and module files that were added or removed."""
+    old, new = _foreign_modules(before), _foreign_modules(after)
+    changed = [f"module {name} {new[name]}" for name in new if old.get(name) != new[name]]
+    gone = [f"no module {name}" for name in old.keys() - new.keys()]
+    is_same_kernel = before.boot_set.release == after.boot_set.release
+    if is_same_kernel and before.modules.names != after.modules.names:
+        changed.append(f"modules {after.boot_set.release} {_digest(after.modules.names)}")
+    return [*changed, *gone]
+
+
+def _foreign_modules(boot: BootDetail) -> Mapping[str, str]:
+    """Map each module in use that does not come with the kernel's package to its version."""
+    return {
+        file.name: file.version or file.srcversion
+        for file in boot.modules.used
+        if file.path.startswith(_FOREIGN)
+    }
+
+
+def _arguments(before: BootDetail, after: BootDetail) -> list[str]:
+    """Name the added and removed kernel arguments. The others differ from host to host."""
+    old, new = ({*boot.boot_set.command_line.split()} for boot in (before, after))
+    return [*(f"argument {word}" for word in new - old), *(f"no argument {w}" for w in old - new)]
+
+
+def _initrd(after: BootDetail, packages: Iterable[Package] | Unknown) -> str:
+    """Name the locally built initrd by the packages from which it is built."""
+    known = () if isinstance(packages, Unknown) else packages
+    makers = sorted({f"{p.name} {p.version}" for p in known if _MAKES_INITRDS.fullmatch(p.name)})
+    return f"initrd {printable(after.boot_set.release)} {_digest(makers)}"

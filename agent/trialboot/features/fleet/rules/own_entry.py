@@ -1,0 +1,349 @@
+"""Derives this node's entry on the board from its trial.
+
+The entry holds the new reports and the earlier ones that are still valid. A failure stays valid
+until the operator withdraws it. If space is short, the newest failures are kept first and
+successes last.
+"""
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.dataclass import dataclass
+from trialboot.core.facts import Unknown
+from trialboot.core.gate.armed import armed, candidate_of
+from trialboot.core.gate.board import ENOUGH, Board, Candidate, Claim, Entry, Gate
+from trialboot.core.nextboot.objection import objection_of
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_since
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.probation import why_crashed
+from trialboot.core.trial.values import Condemned, Trial, first_reason
+from trialboot.core.words import Control, Outcome, Phase, Said, shown
+from trialboot.features.fleet.rules.decision import (
+    count_nodes,
+    is_fresh_request,
+    is_proven_enough,
+    is_settled,
+)
+from trialboot.features.fleet.rules.messages import MAX_BYTES, entry_text
+from trialboot.features.fleet.rules.recall import is_return, return_report
+from trialboot.features.fleet.rules.soak import Observed, soaked
+
+LEAVE_LASTS: Final = 600.0
+"""Seconds from a permission to its boot, after which the reboot counts as called off."""
+CROWDED: Final = 450_000
+"""The size of a board, in bytes, above which nodes drop their earlier successes."""
+
+_ORDER: Final = (Said.TRYING, Said.WORSE, Said.REFUSED, Said.NEXT, Said.SOUND)
+"""The order of reports: first whom to wait for, then failures.
+
+Releases up to 0.2.0 read only the first report.
+"""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ThisNode:
+    """What is known of this node when it polls the board."""
+
+    node: str
+    trial: Trial
+    """It must have seen the running boot, or a failure may look like an unused permission."""
+    claim: Claim | None
+    wanted: Candidate | Unknown = Unknown("nothing is armed")
+    """What the armed candidate changes. While it waits, no failure is held against it."""
+    refused: Entry | None = None
+    """The report of a rehearsal on this node: see `refusal_of`."""
+    since: Timestamp = NEVER
+    """When the candidate was armed."""
+    late: float = 0.0
+    """As in `decision.ask`."""
+    must_call: bool = False
+    """The candidate waits, and nothing on this host asks for a reboot any more."""
+    observed: Observed | None = None
+    """What this poll has seen of the node's work; None outside a soak."""
+    is_control_plane: bool | None = None
+    """None while the node's role is not known."""
+    reserved: Timestamp = NEVER
+    """When this node last renewed its reservation; empty without a valid one."""
+    in_vain: str = ""
+    """Why no further reboot is requested for the candidate; or empty."""
+
+
+def own_entry(board: Board, this: ThisNode, *, now: Timestamp) -> Entry | None:
+    """Return a node's complete entry; None if it has nothing to report.
+
+    Reports that are already on the board stay unchanged. A node that has lost the record of its
+    trial withdraws nothing.
+    """
+    trial, node = this.trial, this.node
+    if trial.report_only:
+        return board.entry_of(node)
+    wanted = this.wanted if trial.phase is Phase.ARMED else None
+    waits = None if isinstance(wanted, Unknown) else wanted
+    said = [beside(each, waits) for each in board.said_by(node) if not is_return(each)]
+    result, reserved = _result(board, said, this, now), _reserved(this, waits)
+    if result and reserved and result.boot_set == reserved.boot_set:
+        result = None
+    due = (reserved or _called(said, trial, now), result and beside(result, waits), this.refused)
+    named = (replace(entry, node=node) for entry in due if entry)
+    new = list(_unless_needless(board, said, named, now))
+    back = filter(None, (return_report(board, node, trial, now),))
+    return joined(*new, *standing(said, new, board, trial, now), *back)
+
+
+def is_soaking(board: Board, node: str, claim: Claim | None, now: Timestamp) -> bool:
+    """Return whether a node's success with its last candidate is on the board, and not settled."""
+    own = (each for each in board.said_by(node) if claim and each.candidate == claim.candidate)
+    return any(each.said is Said.SOUND and not is_settled(each, board.rules, now) for each in own)
+
+
+def _reserved(this: ThisNode, waits: Candidate | None) -> Entry | None:
+    """Return the report of a node that has reserved its turn; None without a reservation."""
+    candidate = armed(this.trial)
+    if not (this.reserved and waits and candidate):
+        return None
+    fingerprint = candidate.boot_set.fingerprint
+    return _trying(Claim(fingerprint=fingerprint, candidate=waits, at=this.reserved))
+
+
+def trying(board: Board, this: ThisNode, claim: Claim) -> Entry | None:
+    """Return a node's entry once it has permission for a candidate, with its earlier reports.
+
+    The result of its last claim may not be on the board yet.
+    """
+    told = own_entry(board, this, now=claim.at)
+    entry = replace(_trying(claim), node=this.node)
+    before = [each for each in told.all if not is_return(each)] if told else []
+    return joined(entry, *standing(before, (entry,), board, this.trial, claim.at))
+
+
+def _trying(claim: Claim) -> Entry:
+    digits = shown(claim.fingerprint)
+    return Entry(
+        node="", said=Said.TRYING, at=claim.at, candidate=claim.candidate, boot_set=digits
+    )
+
+
+def _unless_needless(
+    board: Board, said: Sequence[Entry], due: Iterable[Entry], now: Timestamp
+) -> Iterator[Entry]:
+    """Yield the due reports: existing ones with their old time, and new ones only if needed."""
+    for entry in due:
+        about = (entry.said, entry.candidate)
+        before = next((each for each in said if (each.said, each.candidate) == about), None)
+        has_failed_again = before and entry.said is Said.WORSE and before.at < entry.at
+        has_result = before and (before.shared, bool(before.why)) < (entry.shared, bool(entry.why))
+        if before and entry.said is not Said.SOUND and not has_failed_again and not has_result:
+            yield replace(entry, at=before.at, why=before.why)
+        elif before or not _is_needless(board, entry, now):
+            yield entry
+
+
+def _called(said: Iterable[Entry], trial: Trial, now: Timestamp) -> Entry | None:
+    """Return the node's reboot request, as long as its candidate waits; None without one."""
+    call = next((each for each in said if each.said is Said.NEXT), None)
+    lasts = call and trial.phase is Phase.ARMED and is_fresh_request(call, now)
+    return call if lasts else None
+
+
+def _result(board: Board, said: Iterable[Entry], this: ThisNode, now: Timestamp) -> Entry | None:
+    """Return the report on the last candidate that had permission; None if there is no result."""
+    trial, claim = this.trial, this.claim
+    if claim is None:
+        return None
+    entry = _trying(claim)
+    if failed := _failure_of(trial, claim):
+        return _report_of(failed, entry)
+    if _may_run(trial, claim, now):
+        return entry
+    if trial.known_good and trial.known_good.fingerprint == claim.fingerprint:
+        return _since_proven(board, said, this, claim, replace(entry, said=Said.SOUND, at=now))
+    return None
+
+
+def _report_of(failed: Condemned, entry: Entry) -> Entry | None:
+    """Return the report of a failed trial; None if its fault lay elsewhere, or after a recall.
+
+    A fault that may lie elsewhere is never `worse`, unless the known-good turns out to be sound.
+    """
+    if failed.control is Control.OVER or failed.recalled:
+        return None
+    is_open = failed.control in {Control.DOUBTED, Control.ELSEWHERE}
+    return replace(
+        entry,
+        said=Said.TRYING if is_open else Said.WORSE,
+        at=failed.at,
+        why=failed.why,
+        boot_set=shown(failed.fingerprint),
+        shared=failed.is_shared,
+    )
+
+
+def _is_needless(board: Board, entry: Entry, now: Timestamp) -> bool:
+    """Return whether `ENOUGH` other nodes have reported the same, or nobody has to wait for it."""
+    if entry.said is Said.WORSE:
+        told = (e for e in board.said_by_others(entry.node) if e.said is Said.WORSE)
+        parts, like = {*entry.candidate.parts}, entry.candidate.like
+        same = (e for e in told if e.candidate.like == like and parts <= {*e.candidate.parts})
+        return count_nodes(same) >= ENOUGH
+    is_open = board.rules.gate is Gate.OPEN and entry.said is Said.TRYING
+    return is_open or is_proven_enough(board, entry.node, entry.candidate, now)
+
+
+def _failure_of(trial: Trial, claim: Claim) -> Condemned | None:
+    """Return the failure of the candidate that had permission; None if it has not failed.
+
+    A package run between the permission and the boot changes the candidate's fingerprint. So the
+    first failure since the permission counts too, unless the candidate has proven itself.
+    """
+    for failed in trial.condemned:
+        if failed.fingerprint == claim.fingerprint:
+            return failed
+    proven = (trial.known_good, trial.previous)
+    if any(good and good.fingerprint == claim.fingerprint for good in proven):
+        return None
+    return next((failed for failed in trial.condemned if failed.at >= claim.at), None)
+
+
+def _may_run(trial: Trial, claim: Claim, now: Timestamp) -> bool:
+    """Return whether the candidate that had permission is running, or its reboot is under way."""
+    candidate = armed(trial)
+    if candidate is None or candidate.boot_set.fingerprint != claim.fingerprint:
+        return trial.phase is Phase.TRIAL
+    if claim.at < trial.forgiven_at:  # «retry» has armed it again: that permission is spent
+        return False
+    return trial.running is None or seconds_since(claim.at, now) < LEAVE_LASTS
+
+
+def _since_proven(
+    board: Board, said: Iterable[Entry], this: ThisNode, claim: Claim, sound: Entry
+) -> Entry:
+    """Return a node's report on a candidate that it has proven: `sound`, unless it broke since.
+
+    If the network breaks during the soak, the report is `worse` until the next sound verdict, or
+    `trying` if the fault may lie elsewhere. After the soak, only a crash counts against it.
+    """
+    trial, now = this.trial, sound.at
+    runs = trial.running and trial.running.boot_set.fingerprint == claim.fingerprint
+    verdict = trial.judged if runs else None
+    same = (each for each in said if each.boot_set in {"", sound.boot_set})
+    before = next((each for each in same if each.candidate == claim.candidate), None)
+    success = before if before and before.said is Said.SOUND else None
+    broke = (
+        before if before and not success and (before.said is Said.WORSE or before.why) else None
+    )
+    if crash := why_crashed(trial):
+        is_told = broke is not None and broke.said is Said.WORSE
+        return broke if broke and is_told else replace(sound, said=Said.WORSE, why=crash)
+    outcome = verdict.outcome if verdict else None
+    if verdict and outcome is Outcome.WORSE:
+        if broke and (broke.said is Said.WORSE or verdict.elsewhere):
+            return broke
+        is_fresh = seconds_since(before.at if before else claim.at, now) < board.rules.soak
+        if broke or is_fresh or (success and success.soaking):
+            how = Said.TRYING if verdict.elsewhere else Said.WORSE
+            return replace(sound, said=how, why=first_reason(verdict))
+    elif broke and outcome is not Outcome.SOUND:
+        return broke
+    if success and is_settled(success, board.rules, now):
+        return success
+    return soaked(success or replace(sound, soaking=True), trial, this.observed, board.rules, now)
+
+
+# --- the report of a rehearsal ------------------------------------------------------------------
+
+
+def refusal_of(trial: Trial, outlook: Outlook | None) -> Entry | None:
+    """Return the report of a rehearsal's refusal, without the node's name; None without one.
+
+    A boot set that the operator has allowed does not count as refused.
+    """
+    if trial.refused is None or outlook is None or isinstance(outlook.wanted, Unknown):
+        return None
+    candidate, rows = candidate_of(outlook), outlook.changes
+    is_same = outlook.wanted.boot_set.fingerprint == trial.refused.fingerprint
+    if candidate is None or isinstance(rows, Unknown) or not is_same:
+        return None
+    why = next(filter(None, map(objection_of, rows)), "")
+    at = trial.refused.at
+    digits = shown(trial.refused.fingerprint)
+    entry = Entry(node="", said=Said.REFUSED, at=at, candidate=candidate, why=why, boot_set=digits)
+    return entry if why else None
+
+
+# --- reports that stay valid --------------------------------------------------------------------
+
+
+def joined(*said: Entry) -> Entry | None:
+    """Join a node's reports into one entry, as many as fit; None if there are none."""
+    if not said:
+        return None
+    newest = sorted(said, key=lambda each: each.at, reverse=True)
+    first, *rest = sorted(newest, key=_rank)
+    for each in rest:
+        longer = replace(first, earlier=(*first.earlier, each))
+        if len(entry_text(longer).encode()) <= MAX_BYTES:
+            first = longer
+    return first
+
+
+def _rank(report: Entry) -> int:
+    """Return a report's place in its entry. A fault from elsewhere must not hide a failure."""
+    is_elsewhere = report.said is Said.TRYING and report.shared
+    said = Said.TRYING if report.soaking else report.said
+    return _ORDER.index(Said.SOUND if is_elsewhere else said)
+
+
+def standing(
+    said: Iterable[Entry], new: Sequence[Entry], board: Board, trial: Trial, now: Timestamp
+) -> Iterator[Entry]:
+    """Yield the node's earlier reports that are still valid and not replaced by `new` ones."""
+    failures = {shown(failed.fingerprint): failed for failed in trial.condemned}
+    for each in said:
+        if any(_replaces(one, each) for one in new):
+            continue
+        if failed := failures.get(each.boot_set):
+            if report := _report_of(failed, each):
+                yield each if (each.said, each.shared) == (report.said, report.shared) else report
+        elif each.said is Said.SOUND:
+            if is_settled(each, board.rules, now) and board.size <= CROWDED:
+                yield each
+        elif each.said in {Said.WORSE, Said.REFUSED} and not _is_taken_back(each, trial):
+            yield each
+
+
+def _replaces(new: Entry, before: Entry) -> bool:
+    """Return whether a node's new report replaces an earlier one.
+
+    `trying` does not replace the result of the same change in another boot set, and a rehearsal
+    does not replace the result of a boot.
+    """
+    if new.said is Said.REFUSED and before.said is not Said.REFUSED:
+        return False
+    if new.boot_set and new.boot_set == before.boot_set:
+        return True
+    return new.said not in {Said.TRYING, Said.NEXT} and new.candidate == before.candidate
+
+
+def _is_taken_back(bad: Entry, trial: Trial) -> bool:
+    """Return whether a failure is withdrawn: forgiven, or its boot set is armed or sound."""
+    if trial.forgiven_at and bad.at <= trial.forgiven_at:
+        return True
+    is_sound = trial.judged is not None and trial.judged.outcome is Outcome.SOUND
+    well = (armed(trial), trial.running if is_sound and not why_crashed(trial) else None)
+    return any(choice and shown(choice.boot_set.fingerprint) == bad.boot_set for choice in well)
+
+
+def beside(bad: Entry, wanted: Candidate | None) -> Entry:
+    """Narrow a failure report so that it does not block the candidate now armed on the same node.
+
+    Otherwise nodes on which the same change has failed would wait for one another. The same change
+    in another boot set, for example with a rebuilt initrd, stays blocked.
+    """
+    parts = bad.candidate.parts
+    if wanted is None or wanted.parts == parts or bad.said not in {Said.WORSE, Said.REFUSED}:
+        return bad
+    rest = tuple(part for part in parts if part not in wanted.parts)
+    if rest:
+        return replace(bad, candidate=replace(bad.candidate, parts=rest))
+    return replace(bad, unless=tuple(part for part in wanted.parts if part not in parts))

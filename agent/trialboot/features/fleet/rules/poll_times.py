@@ -1,0 +1,177 @@
+"""Decides when a node next polls the fleet's board.
+
+While no candidate waits and there is nothing to report, it polls once a day, because a board may
+have been created or deleted in the meantime. For a week after a trial it polls each hour, because
+the change may be recalled.
+"""
+
+from collections.abc import Iterator
+from typing import Final
+
+from trialboot.core.dataclass import dataclass
+from trialboot.core.facts import BootId, Unknown
+from trialboot.core.gate.armed import armed, is_answered
+from trialboot.core.gate.board import Asked, Candidate, Claim, Entry, Membership, Rules
+from trialboot.core.sha256 import sha256
+from trialboot.core.timestamp import Timestamp, seconds_since
+from trialboot.core.trial.values import Trial, is_known_good
+from trialboot.core.words import Answer, Control, Outcome, Phase
+from trialboot.features.fleet.rules.own_entry import LEAVE_LASTS, ThisNode
+from trialboot.features.fleet.rules.poll import Looked, has_news
+from trialboot.features.fleet.rules.reservation import Reservation, held_since
+
+SOON, RARELY = 600.0, 3600.0
+"""Seconds between two polls while a candidate waits; `RARELY` once it has failed somewhere."""
+DAY: Final = 86400.0
+RECALL_WATCH: Final = 7 * DAY
+"""Seconds after its permission for which a node that has accepted a change polls each hour."""
+_SHORTEST: Final = 15.0
+_SOAK: Final = Rules().soak
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Remembered:
+    """What a node knows without asking the cluster."""
+
+    trial: Trial
+    wanted: Candidate | None
+    """What the armed candidate changes, if that is known."""
+    refused: Entry | None = None
+    """The report of a rehearsal on this node; None if it refused nothing."""
+    membership: Membership
+    asked: Asked | None
+    last: Looked | None
+    share: float
+    """See `share_of`."""
+    reservation: Reservation | None = None
+
+
+def share_of(identity: str) -> float:
+    """Return a node's time of day as a fraction from 0 to 1, so that not all poll at once."""
+    digits = sha256(identity.encode("utf-8", "replace"))[:8]
+    return int(digits, 16) / 0x1_0000_0000
+
+
+def until_look(known: Remembered, *, now: Timestamp) -> float:
+    """Return the seconds until the next poll of the board; 0 means now."""
+    trial, membership = known.trial, known.membership
+    candidate = armed(trial)
+    if candidate and not is_answered(candidate, known.asked):
+        return 0.0
+    wanted = known.wanted or Unknown("it was not read")
+    this = ThisNode(
+        node="",
+        trial=trial,
+        claim=membership.claim,
+        wanted=wanted,
+        refused=known.refused,
+        reserved=held_since(known.reservation, now),
+    )
+    if membership.seen and (has_news(known.last, this, now=now) or _lacks_answer(known)):
+        return 0.0
+    pause = min(_pauses(known, now), default=None) if membership.seen else None
+    if pause is None:
+        return _until_own_time(membership.looked_at, now, known.share)
+    age = seconds_since(membership.looked_at, now)
+    # A last poll far in the future was stamped by a clock that was ahead.
+    return 0.0 if age < -pause else min(pause, max(0.0, pause - age))
+
+
+def _lacks_answer(known: Remembered) -> bool:
+    """Return whether a node that wants a reboot, or has rolled back, has not asked about that."""
+    if known.trial.wants_reboot:
+        return known.asked is None or known.asked.return_turn is None
+    return known.asked is None and known.trial.phase is Phase.RECOVERED
+
+
+def _pauses(known: Remembered, now: Timestamp) -> Iterator[float]:
+    """Yield the longest pause after the last poll for each reason to poll."""
+    trial, claim, last = known.trial, known.membership.claim, known.last
+    if armed(trial):
+        has_failed = known.asked is not None and known.asked.permission.answer is Answer.FAILED
+        yield RARELY if has_failed else SOON
+    if trial.wants_reboot:
+        yield SOON
+    good = trial.known_good.fingerprint if trial.known_good else None
+    if claim and claim.fingerprint == good and seconds_since(claim.at, now) < RECALL_WATCH:
+        yield RARELY
+    for report in last.entry.all if last and last.entry else ():
+        if last and report.soaking:
+            yield _soak_pause(report, last, trial, known.membership.looked_at)
+
+
+def _soak_pause(report: Entry, last: Looked, trial: Trial, looked_at: Timestamp) -> float:
+    """Return the pause in a soak: up to its end, or growing while it cannot begin or end."""
+    if last.boot != trial.boot:
+        return 0.0
+    age = seconds_since(report.at, looked_at)
+    return min(SOON, max(_SHORTEST, abs(last.soak - age) if report.boot else age))
+
+
+def _until_own_time(looked_at: Timestamp, now: Timestamp, share: float) -> float:
+    """Return the seconds until this node's daily poll, at least half a day after the last."""
+    age = seconds_since(looked_at, now)
+    if not looked_at or age < 0:  # never, or the clock was set back
+        return 0.0
+    midnight = Timestamp(f"{looked_at[:10]}T00:00:00Z")
+    passed = seconds_since(midnight, looked_at)
+    pause = DAY / 2 + (share * DAY - passed - DAY / 2) % DAY
+    return max(0.0, pause - age)
+
+
+# --- FleetLock ----------------------------------------------------------------------------------
+
+
+def until_slot_is_back(
+    known: Remembered, *, boot: BootId, uptime: float, now: Timestamp
+) -> float | None:
+    """Return the seconds until this node may release its FleetLock slot; None if it already has.
+
+    It releases the slot once in each boot and after each request, because an answer may have been
+    lost.
+    """
+    asked_at = known.asked.at if known.asked else ""
+    has_given = known.last is not None and known.last.boot == boot
+    # A time in the future comes from a clock that was ahead, and proves no order of events.
+    if has_given and asked_at <= known.membership.looked_at <= now:
+        return None
+    trial, claim = known.trial, known.membership.claim
+    if held_since(known.reservation, now):
+        return SOON
+    if trial.boot != boot or why_keep_slot(trial, claim, now=now, uptime=uptime):
+        return SOON
+    return 0.0
+
+
+def why_keep_slot(trial: Trial, claim: Claim | None, *, now: Timestamp, uptime: float) -> str:
+    """Return why this node keeps its slot for now; empty if it releases it.
+
+    `claim` is the last candidate for which it had a slot. Without a claim it may still hold a
+    slot, if the server's answer was lost.
+    """
+    return next(_reasons_to_keep(trial, claim, now, uptime), "")
+
+
+def _reasons_to_keep(
+    trial: Trial, claim: Claim | None, now: Timestamp, uptime: float
+) -> Iterator[str]:
+    for failed in trial.condemned:
+        if (
+            claim
+            and failed.fingerprint == claim.fingerprint
+            and failed.control is not Control.OVER
+        ):
+            what = "is not proven" if failed.is_shared else "failed"
+            yield f"{failed.release} {what} here: {failed.why}"
+    is_over = bool(trial.condemned) and trial.condemned[-1].control is Control.OVER
+    well = {Phase.STEADY, Phase.ARMED, *((Phase.RECOVERED,) if is_over else ())}
+    if trial.phase not in well:
+        yield f"the node is not well: its trial is in phase {trial.phase}"
+    if claim and trial.phase is Phase.ARMED and seconds_since(claim.at, now) < LEAVE_LASTS:
+        yield "the reboot that it is for may be under way"
+    if trial.running is None or not is_known_good(trial, trial.running):
+        yield "what runs is not the known-good"
+    if trial.judged is None or trial.judged.outcome is not Outcome.SOUND:
+        yield "this boot has no sound verdict"
+    if uptime < _SOAK:
+        yield f"this boot is younger than {_SOAK / 60:.0f} minutes"

@@ -1,0 +1,99 @@
+"""Decides when a node takes its turn before it goes down, and when it stops asking for reboots.
+
+A node normally asks during its shutdown. One that carries the API server, or the way to it, gets
+no answer then. It reserves its turn beforehand, and the shutdown relies on that. So does any node
+whose last reboot did not try the change, on a board or with a FleetLock server.
+"""
+
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.boot_set import Fingerprint
+from trialboot.core.dataclass import dataclass
+from trialboot.core.facts import BootId
+from trialboot.core.gate.armed import IN_VAIN, armed, armed_since
+from trialboot.core.timestamp import NEVER, Timestamp, seconds_since
+from trialboot.core.trial.values import Choice, Trial
+from trialboot.core.words import Phase
+
+RESERVATION_LASTS: Final = 3600.0
+"""Seconds from `may-reboot` to the shutdown, which include a drain."""
+MAX_MISSED: Final = 2
+"""Reboots with a reservation that may miss the candidate. A lost one-shot is set once more."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Reservation:
+    """A node's turn for a candidate. Its presence also means that the shutdown needs one."""
+
+    fingerprint: Fingerprint
+    boot: BootId
+    at: Timestamp
+    """When it was last changed."""
+    is_held: bool = False
+    """False if it was given up, or if this only records a shutdown that got no answer."""
+    missed: int = 0
+    """Earlier boots that ended with a reservation, without a trial of the candidate."""
+    unanswered: int = 0
+    """Shutdowns that did not reach the API server, although the poll before them did."""
+
+
+def current(stored: Reservation | None, trial: Trial) -> Reservation | None:
+    """Return a stored reservation as it stands in the trial's boot; None if it is obsolete."""
+    candidate = trial.candidate if trial.phase is Phase.ARMED else None
+    if stored is None or candidate is None or stored.at < trial.forgiven_at:
+        return None
+    if stored.fingerprint != candidate.boot_set.fingerprint:
+        return None
+    if stored.boot == trial.boot:
+        return stored
+    return replace(stored, boot=trial.boot, is_held=False, missed=stored.missed + stored.is_held)
+
+
+def is_overdue(trial: Trial, now: Timestamp, uptime: float) -> bool:
+    """Return whether the candidate was armed before this boot, so that a reboot has missed it."""
+    return armed(trial) is not None and seconds_since(armed_since(trial), now) > uptime
+
+
+def held_since(reservation: Reservation | None, now: Timestamp) -> Timestamp:
+    """Return when a current reservation was last renewed; empty if it is not valid now."""
+    if reservation is None or not reservation.is_held:
+        return NEVER
+    return reservation.at if 0 <= seconds_since(reservation.at, now) < RESERVATION_LASTS else NEVER
+
+
+def why_in_vain(reservation: Reservation | None) -> str:
+    """Return why no further reboot is requested for the armed candidate; or empty."""
+    return IN_VAIN if reservation and reservation.missed >= MAX_MISSED else ""
+
+
+def is_flag_useless(reservation: Reservation | None, *, control_plane: bool) -> bool:
+    """Return whether a reboot that does not ask `may-reboot` would again get no answer.
+
+    On a worker, a single missing answer may be chance.
+    """
+    return reservation is not None and reservation.unanswered >= (1 if control_plane else 2)
+
+
+def renewed(
+    before: Reservation | None, trial: Trial, candidate: Choice, now: Timestamp
+) -> Reservation:
+    """Return a reservation that is held from now on."""
+    return replace(before or _empty(trial, candidate), at=now, is_held=True)
+
+
+def released(before: Reservation | None) -> Reservation | None:
+    """Return a reservation that has expired or was refused: a reboot without it is not missed."""
+    return before and replace(before, is_held=False)
+
+
+def without_answer(
+    before: Reservation | None, trial: Trial, candidate: Choice, now: Timestamp
+) -> Reservation:
+    """Return the record of a shutdown that had neither a reservation nor an answer."""
+    before = before or _empty(trial, candidate)
+    return replace(before, at=now, is_held=False, unanswered=before.unanswered + 1)
+
+
+def _empty(trial: Trial, candidate: Choice) -> Reservation:
+    return Reservation(fingerprint=candidate.boot_set.fingerprint, boot=trial.boot, at=NEVER)

@@ -1,0 +1,94 @@
+"""Parses the operator's settings on the board. A mistake is reported, and read conservatively."""
+
+from collections.abc import Mapping
+from typing import Final
+
+from trialboot.core.duration import parse_duration
+from trialboot.core.facts import Unknown
+from trialboot.core.gate.board import Gate, Rules
+from trialboot.core.regex import regex
+
+_DEFAULT: Final = Rules()
+_SETTINGS: Final = ("gate", "soak", "failures", "first", "recall")
+_SOAK_OF_ONE_UNIT: Final = regex(r"([0-9]{1,6}) ?([smhd])")
+"""The form of releases up to 0.3.0, which allows a space and more digits."""
+_CAREFUL_SOAK: Final = 86400.0
+"""Seconds used for an unreadable soak: longer than any useful one, but the rollout continues."""
+_FAILURES: Final = regex(r"[1-9][0-9]{0,5}")
+_PART: Final = regex(r"(kernel|firmware|modules?|argument|initrd|no module|no argument) \S.*")
+_RELEASE: Final = regex(r"[0-9]+\.[0-9]+\S*")
+_SEPARATOR: Final = regex(r",\s|\n")
+"""Separates recalled parts. A comma without a space may belong to a kernel argument."""
+_LONGEST_QUOTE: Final = 40
+
+
+def parse_rules(data: Mapping[str, str]) -> tuple[Rules, dict[str, Unknown]]:
+    """Return the rules, and the mistakes by their keys."""
+    gate = _parse_gate(data.get("gate", Gate.ASKS))
+    soak = _parse_soak(data["soak"]) if "soak" in data else _DEFAULT.soak
+    failures = _parse_failures(data["failures"]) if "failures" in data else _DEFAULT.failures
+    recall = [*map(_parse_recall, recall_texts(data.get("recall", "")))]
+    unread = next((each for each in recall if isinstance(each, Unknown)), None)
+    strange = {key: _strange_key(key) for key in data if key not in _SETTINGS}
+    misspelled = next((key for key in strange if key.lower() in _SETTINGS), "")
+    found = {"gate": gate, "soak": soak, "failures": failures, "recall": unread, **strange}
+    if misspelled:
+        gate = Unknown(f"«{misspelled}» on the board must be «{misspelled.lower()}»")
+    elif unread:
+        gate = Unknown(f"recall: {unread.why}")
+    rules = Rules(
+        gate=gate,
+        soak=_CAREFUL_SOAK if isinstance(soak, Unknown) else soak,
+        failures=1 if isinstance(failures, Unknown) else failures,
+        first=tuple(data.get("first", "").replace(",", " ").split()),
+        recall=tuple(each for each in recall if isinstance(each, str) and each),
+    )
+    return rules, {key: value for key, value in found.items() if isinstance(value, Unknown)}
+
+
+def recall_texts(setting: str) -> list[str]:
+    """Split the setting `recall` into the texts of its parts."""
+    return [text for text in _SEPARATOR.split(setting) if text]
+
+
+def _strange_key(key: str) -> Unknown:
+    if key.lower() in _SETTINGS:
+        return Unknown(f"the setting is «{key.lower()}», and nobody goes until it is renamed")
+    return Unknown("no such setting")
+
+
+def _parse_gate(text: str) -> Gate | Unknown:
+    try:
+        return Gate(text.strip())
+    except ValueError:
+        return Unknown(f"{_quoted(text)} is none of {', '.join(Gate)}, so nobody goes")
+
+
+def _parse_soak(text: str) -> float | Unknown:
+    count, duration = 1, text.strip()
+    if found := _SOAK_OF_ONE_UNIT.fullmatch(duration):
+        count, duration = int(found[1]), f"1{found[2]}"
+    seconds = 0.0 if duration == "0" else parse_duration(duration)
+    if seconds is None:
+        return Unknown(f"{_quoted(text)} is not a duration such as 1h30m, so one day is used")
+    return count * seconds
+
+
+def _parse_failures(text: str) -> int | Unknown:
+    if not _FAILURES.fullmatch(text.strip()):
+        return Unknown(f"{_quoted(text)} is not a positive number, so 1 is used")
+    return int(text)
+
+
+def _parse_recall(text: str) -> str | Unknown:
+    """Return one recalled part; empty for a blank. A bare release names a kernel."""
+    part = " ".join(text.split())
+    if _RELEASE.fullmatch(part):
+        return f"kernel {part}"
+    if part and not _PART.fullmatch(part):
+        return Unknown(f"{_quoted(part)} is not a change such as «kernel 6.12.9», so nobody goes")
+    return part
+
+
+def _quoted(text: str) -> str:
+    return f"«{text[:_LONGEST_QUOTE]}»"

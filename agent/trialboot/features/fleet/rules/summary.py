@@ -1,0 +1,168 @@
+"""Defines the summary of its trial that a node publishes on its Node, for kubectl.
+
+Three labels are for `kubectl get nodes`; an annotation has the details for `kubectl trialboot`.
+A summary contains no time of a poll or verdict, so a node at rest never rewrites it. No node
+reads a summary.
+"""
+
+import json
+from collections.abc import Mapping
+from dataclasses import asdict, fields, replace
+from typing import Any, Final
+
+from trialboot.core.candidate import Candidate
+from trialboot.core.dataclass import dataclass
+from trialboot.core.facts import Unknown
+from trialboot.core.gate.armed import armed, armed_since
+from trialboot.core.regex import regex
+from trialboot.core.sha256 import sha256
+from trialboot.core.timestamp import NEVER, Timestamp, parse_time
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.probation import why_crashed
+from trialboot.core.trial.reboot import why_held_back
+from trialboot.core.trial.values import AT_REST, Choice, Trial, is_condemned, needs_no_permission
+from trialboot.core.words import Phase, read_as, shown
+
+PHASE: Final = "trialboot.io/phase"
+KNOWN_GOOD: Final = "trialboot.io/known-good"
+WAITING: Final = "trialboot.io/waiting"
+SUMMARY: Final = "trialboot.io/summary"
+RETRY: Final = "trialboot.io/retry"
+"""The annotation with which an operator requests a retry. Its value is `NodeSummary.token`."""
+
+_NOT_IN_LABEL: Final = regex(r"[^-A-Za-z0-9_.]")
+_LONGEST_LABEL: Final = 63
+_LONGEST_REASON: Final = 300
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodeSummary:
+    """What a node runs, and what it wants to boot. The field names are keys of the annotation."""
+
+    phase: Phase = Phase.STEADY
+    known_good: str = ""
+    """The kernel release of the known-good; empty if none is pinned."""
+    release: str = ""
+    """The kernel release of the boot set that waits, is on trial or has failed; or empty."""
+    parts: tuple[str, ...] = ()
+    like: str = ""
+    """`parts` and `like` are those of that boot set's `Candidate`."""
+    waits: bool = False
+    """That boot set has not been tried yet."""
+    held: str = ""
+    """Why a reboot would not try it, whatever the board says."""
+    alone: bool = False
+    """The board has no say: the operator has exempted it, or a FleetLock server decides."""
+    since: Timestamp = NEVER
+    late: int = 0
+    """`since` and `late` are as in `decision.ask`."""
+    failure: str = ""
+    """Why that boot set has failed, or why the known-good holds the fleet."""
+    returns: str = ""
+    """As `Trial.wants_reboot`."""
+    token: str = ""
+    """Changes with each failure and each retry, so that a request for a retry applies once."""
+
+    @property
+    def candidate(self) -> Candidate:
+        """The change as the board names it."""
+        return Candidate(parts=self.parts, like=self.like)
+
+
+def summary_of(
+    trial: Trial,
+    outlook: Outlook | None,
+    *,
+    late: float = 0.0,
+    has_lock: bool = False,
+    in_vain: str = "",
+) -> NodeSummary:
+    """Return a node's summary. `in_vain` is why no reboot is requested for its candidate."""
+    good = trial.known_good if trial.pinned else None
+    crashes = trial.probation.crashes if trial.probation else 0
+    history = (trial.forgiven_at, crashes, *(failed.at for failed in trial.condemned))
+    summary = NodeSummary(
+        phase=trial.phase,
+        known_good=good.release if good else "",
+        failure=why_crashed(trial)[:_LONGEST_REASON],
+        returns=trial.wants_reboot[:_LONGEST_REASON],
+        token=shown(sha256(repr(history).encode())),
+    )
+    change = _changed_boot_set(trial, outlook)
+    if change is None:
+        return summary
+    summary = replace(summary, release=change.boot_set.release)
+    if (
+        outlook
+        and isinstance(outlook.wanted, Choice)
+        and outlook.wanted.boot_set == change.boot_set
+    ):
+        summary = replace(summary, parts=outlook.parts, like=outlook.like)
+    if is_condemned(trial, change.boot_set):
+        whys = {failed.fingerprint: failed.why for failed in trial.condemned}
+        return replace(summary, failure=whys[change.boot_set.fingerprint][:_LONGEST_REASON])
+    if trial.phase not in AT_REST:
+        return summary
+    is_exempt = needs_no_permission(trial)
+    held = why_held_back(trial, outlook, no_permission="" if is_exempt else in_vain)
+    return replace(
+        summary,
+        waits=True,
+        held=held[:_LONGEST_REASON],
+        alone=has_lock or is_exempt,
+        since=armed_since(trial) if armed(trial) else NEVER,
+        late=int(late),
+    )
+
+
+def _changed_boot_set(trial: Trial, outlook: Outlook | None) -> Choice | None:
+    """Return the boot set that waits, is on trial or has failed; None without one."""
+    if trial.phase not in {Phase.STEADY, Phase.RECOVERED} or outlook is None:
+        return trial.candidate
+    wanted, good = outlook.wanted, trial.known_good
+    if isinstance(wanted, Unknown) or good is None or not trial.pinned or outlook.changes == ():
+        return None
+    return None if wanted.boot_set.fingerprint == good.fingerprint else wanted
+
+
+def labels_of(summary: NodeSummary | None) -> dict[str, str]:
+    """Return the value of each of our labels; an empty one is not to be set."""
+    if summary is None:
+        return dict.fromkeys((PHASE, KNOWN_GOOD, WAITING), "")
+    return {
+        PHASE: read_as(summary.phase),
+        KNOWN_GOOD: label_value(summary.known_good),
+        WAITING: label_value(summary.release) if summary.waits else "",
+    }
+
+
+def label_value(release: str) -> str:
+    """Return a kernel release as a valid label value: `6.12.9+deb13` becomes `6.12.9_deb13`."""
+    return _NOT_IN_LABEL.sub("_", release)[:_LONGEST_LABEL].strip("-_.")
+
+
+def summary_text(summary: NodeSummary) -> str:
+    """Return the value of the annotation: JSON, without the empty fields."""
+    filled = {key: value for key, value in asdict(summary).items() if value}
+    return json.dumps(filled, separators=(",", ":"))
+
+
+def parse_summary(text: str) -> NodeSummary | None:
+    """Parse the annotation; None if it is not a summary. Keys of later releases are ignored."""
+    try:
+        found = json.loads(text)
+        phase = Phase(found["phase"])
+    except (ValueError, RecursionError, KeyError, TypeError):
+        return None
+    values = _known_values(found)
+    since = parse_time(values.get("since", ""))
+    return NodeSummary(**{**values, "phase": phase, "since": since})
+
+
+def _known_values(found: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the values that have the name and the type of a field."""
+    parts = found.get("parts")
+    is_list = isinstance(parts, list) and all(isinstance(part, str) for part in parts)
+    kinds = {field.name: type(field.default) for field in fields(NodeSummary)}
+    values = {key: value for key, value in found.items() if type(value) is kinds.get(key)}
+    return {**values, "parts": tuple(found["parts"]) if is_list else ()}

@@ -1,0 +1,202 @@
+"""Keeps this node in step with its fleet, by starting the worker that reads the rollout board.
+
+The boot loader is never touched from here: each reboot asks for permission itself.
+"""
+
+from collections.abc import Callable
+from dataclasses import replace
+from typing import Final
+
+from trialboot.config import Config
+from trialboot.core.boot_set import Fingerprint
+from trialboot.core.errors import HostError, TrialbootError
+from trialboot.core.facts import BootId
+from trialboot.core.gate.armed import armed, is_answered, why_no_permission
+from trialboot.core.gate.board import Asked
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.values import Decision, needs_no_permission
+from trialboot.daemon.jobs import Tools
+from trialboot.features.fleet.rules.poll_times import (
+    RARELY,
+    SOON,
+    Remembered,
+    until_look,
+    until_slot_is_back,
+)
+from trialboot.features.fleet.rules.recall import why_no_way_back
+from trialboot.features.fleet.rules.reservation import is_overdue
+from trialboot.features.fleet.stored_state import read_answer, read_remembered
+from trialboot.writers import reboot_flag, store
+
+FLEET: Final = "trialboot-fleet.service"
+FIRST_PAUSE: Final = 60.0
+"""Minimum seconds between two polls, and the pause before the first retry of a failed one."""
+LONGEST_RUN: Final = 150.0
+"""Seconds to wait for a poll whose end may be missed: a little more than the unit's limit."""
+
+
+class FleetLooks:
+    """Owns the loop's `fleet` timer, and this host's reboot-required flag."""
+
+    def __init__(
+        self,
+        tools: Tools,
+        boot: BootId,
+        present: Callable[[], tuple[Decision, Outlook | None, Config]],
+        recall: Callable[[Fingerprint, str], object],
+    ) -> None:
+        """`present` returns the current values that determine when the worker is started.
+
+        `recall` tells the trial that its known-good is recalled, and why.
+        """
+        self._recall = recall
+        self._host, self._loop, self._publisher, self._jobs = tools
+        self._boot = boot
+        self._present = present
+        self._known: tuple[object, ...] = ()
+        self._pause = FIRST_PAUSE
+        self._not_before = 0.0
+        """The earliest time of the next poll, by `Host.monotonic`."""
+
+    # --- when to poll
+
+    def learn(self) -> None:
+        """Reset the timer if the decision, the outlook or the configuration has changed."""
+        present = self._present()
+        if [*map(id, self._known)] == [*map(id, present)]:
+            return
+        self._known = present
+        self._set_flag()
+        self._set_timer()
+
+    def start(self) -> None:
+        """Start the worker, because a poll is due or the operator asks for one."""
+        if not self._can_poll() and self._until_next() != 0:
+            self._set_timer()
+            return
+        self._not_before = self._host.monotonic() + (
+            LONGEST_RUN if self._jobs.start(FLEET) else SOON
+        )
+        self._set_timer()
+
+    def end(self, result: str) -> None:
+        """Set the timer for the next poll; a failed one is retried with growing pauses."""
+        is_member = self._remembered().membership.seen or bool(self._config.fleet.lock)
+        if result == "done":
+            self._pause = FIRST_PAUSE
+            self._publisher.clear_trouble("fleet")
+            self._use_answer()
+        elif is_member:  # a node without a fleet misses nothing
+            self._publisher.add_worker_trouble("fleet", result, None)
+        self._not_before = self._host.monotonic() + self._pause
+        if result != "done":
+            longest = SOON if is_member and not self._publisher.was_refused("fleet") else RARELY
+            self._pause = min(2 * self._pause, longest)
+        self._set_flag()
+        self._set_timer()
+        self._publisher.write()
+
+    def _can_poll(self) -> bool:
+        """Return whether a poll that is not due is of use. It may find a board that is new."""
+        trial = self._present()[0].trial
+        if self.is_member:  # its entry depends on what runs
+            return trial.boot == self._boot or armed(trial) is not None
+        return self._reserves_slot if self._config.fleet.lock else self._config.node.enabled
+
+    @property
+    def _config(self) -> Config:
+        return self._present()[2]
+
+    def _remembered(self) -> Remembered:
+        decision, outlook, _ = self._present()
+        return read_remembered(self._host, decision.trial, outlook)
+
+    def _set_timer(self) -> None:
+        wait = self._until_next()
+        if wait is None:
+            self._loop.cancel("fleet")
+        else:
+            earliest = self._not_before - self._host.monotonic()
+            self._loop.set_timer("fleet", max(wait, earliest))
+
+    def _until_next(self) -> float | None:
+        """Return the seconds until the worker has something to do; None: only after a change.
+
+        It never raises, because polling is not part of a trial.
+        """
+        try:
+            return self._decide_next()
+        except (TrialbootError, ValueError, TypeError) as error:  # from a damaged record
+            self._publisher.set_trouble("fleet", f"when to read the rollout board: {error}")
+            return RARELY
+
+    def _decide_next(self) -> float | None:
+        known, now = self._remembered(), self._host.moment()
+        if self._config.fleet.lock:
+            candidate = armed(known.trial)
+            if candidate and self._reserves_slot and not is_answered(candidate, known.asked):
+                return 0.0
+            uptime = self._host.uptime()
+            return until_slot_is_back(known, boot=self._boot, uptime=uptime, now=now)
+        if not self._config.node.enabled:
+            return 0.0 if known.membership.seen else None
+        if known.trial.boot != self._boot or self._present()[1] is None:
+            return None  # wait for the first snapshot: what runs, and what would boot next
+        return until_look(known, now=now)
+
+    # --- what follows from the answer
+
+    @property
+    def asked(self) -> Asked | None:
+        """The fleet's last answer in this boot; None if there is nobody to ask yet."""
+        asked = read_answer(self._host) if self.is_member or self._reserves_slot else None
+        trial = self._present()[0].trial
+        is_exempt = needs_no_permission(trial) or trial.wants_reboot
+        return replace(asked, must_reserve=False) if asked and is_exempt else asked
+
+    def _use_answer(self) -> None:
+        """Report mistakes on the board, and pass a recall on to the trial."""
+        asked, trial = self.asked, self._present()[0].trial
+        self._publisher.set_trouble("rollout board", "; ".join(asked.mistakes) if asked else "")
+        recall = asked.recall if asked else None
+        why = why_no_way_back(trial, recall) if recall else ""
+        stuck = f"{recall.part} is recalled, but this node cannot go back: {why}" if recall else ""
+        self._publisher.set_trouble("recall", stuck if why else "")
+        if recall and not why:
+            self._recall(recall.fingerprint, f"the rollout board says «recall: {recall.part}»")
+
+    @property
+    def why_no_permission(self) -> str:
+        """Why a reboot would not try the armed candidate; empty if it would, or none is armed."""
+        needs_answer = self.is_member or self._reserves_slot
+        return why_no_permission(self._present()[0].trial, self.asked, seen=needs_answer)
+
+    @property
+    def _reserves_slot(self) -> bool:
+        """Whether `may-reboot` needs a FleetLock slot, because a reboot missed the candidate."""
+        trial, host = self._present()[0].trial, self._host
+        if not self._config.fleet.lock or trial.boot != self._boot or trial.wants_reboot:
+            return False
+        return is_overdue(trial, host.moment(), host.uptime())
+
+    @property
+    def is_member(self) -> bool:
+        """Whether this node uses a rollout board."""
+        config = self._config
+        uses_board = config.node.enabled and not config.fleet.lock
+        return uses_board and store.load_membership(self._host).seen
+
+    def _set_flag(self) -> None:
+        """Raise the reboot-required flag while it is this node's turn and nobody else does."""
+        last, trial = self._remembered().last, self._present()[0].trial
+        calls = last is not None and last.calls and last.boot == self._boot
+        returns = trial.wants_reboot and trial.boot == self._boot and not self.why_no_permission
+        try:
+            if returns or (calls and armed(trial) and self.is_member):
+                reboot_flag.raise_flag(self._host)
+            else:
+                reboot_flag.lower_flag(self._host)
+        except HostError as error:
+            self._publisher.set_trouble("reboot-required", str(error))
+        else:
+            self._publisher.clear_trouble("reboot-required")

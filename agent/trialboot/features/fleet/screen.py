@@ -1,0 +1,88 @@
+"""Lays out `trialboot fleet`: whether it is this node's turn, and what other nodes report."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from trialboot.core.words import Answer, Phase
+from trialboot.features.fleet.board_reports import mistake_rows, report_blocks, shown_change
+from trialboot.report.layout import Block, Command, Headline, Table, Tone
+from trialboot.report.next_boot import waits_for_fleet
+
+
+def fleet_screen(state: Mapping[str, Any], age: str, lock: str = "") -> list[Block]:
+    """Return the screen. `age` is that of the answer in words, and `lock` a FleetLock server."""
+    fleet = state.get("fleet")  # an older version's state file has none
+    if not fleet:
+        return [_without_board(state, lock)]
+    if not _is_about_candidate(state, fleet):
+        text = "the board has not been read since this boot or this change"
+        return [
+            Headline(Tone.WARNING, "NOT KNOWN", text),
+            "",
+            Command("trialboot fleet", "As root:"),
+        ]
+    is_armed, change = state["phase"] == Phase.ARMED, shown_change(fleet["changes"])
+    rows = (
+        ("change" if is_armed else "tried last", change),
+        ("next boot", _next_boot(state) if is_armed else ""),
+        ("FleetLock", lock),
+        ("asked", f"{age} ago"),
+    )
+    return [
+        _headline(state, fleet),
+        "",
+        Table([row for row in rows if row[1]]),
+        "",
+        *(report_blocks(fleet) if change and fleet["answer"] != Answer.AWAY else ()),
+        "",
+        Table(mistake_rows(fleet.get("mistakes", ()))),
+        "",
+        _command(state, fleet) if is_armed else "",
+    ]
+
+
+def _without_board(state: Mapping[str, Any], lock: str) -> Headline:
+    if lock:
+        return Headline(Tone.STRONG, "FLEETLOCK", f"each reboot that tries a change asks {lock}")
+    if state["mode"] == "observe":
+        return Headline(Tone.STRONG, "NO BOARD", "this node tries no change in observe mode")
+    return Headline(Tone.STRONG, "NO BOARD", "this node tries its changes without the others")
+
+
+def _is_about_candidate(state: Mapping[str, Any], fleet: Mapping[str, Any]) -> bool:
+    """Return whether there is an answer, and it is not about a candidate armed earlier."""
+    if not fleet["answer"]:
+        return False
+    is_armed = state["phase"] == Phase.ARMED
+    return not is_armed or fleet["fingerprint"] == state["candidate"]["fingerprint"]
+
+
+def _headline(state: Mapping[str, Any], fleet: Mapping[str, Any]) -> Headline:
+    answer, why = fleet["answer"], fleet["why"]
+    for entry in fleet["entries"]:  # its reason has a row of its own
+        why = why.replace(f": {entry['why']}", "") if entry["why"] else why
+    if state["phase"] == Phase.ARMED and not waits_for_fleet(state):
+        overruled = "" if answer == Answer.GO else "by the operator's decision, although "
+        return Headline(Tone.GOOD, "CLEARED", f"{overruled}{why}")
+    if answer == Answer.AWAY:
+        return Headline(Tone.BAD, "NO ANSWER", why)
+    if state["phase"] == Phase.ARMED:
+        has_failed = answer == Answer.FAILED
+        return Headline(*((Tone.BAD, "BLOCKED") if has_failed else (Tone.WARNING, "WAITING")), why)
+    if turn := fleet.get("return_waits"):
+        return Headline(Tone.WARNING, "WAITING", f"this node needs a reboot, but {turn}")
+    return Headline(Tone.STRONG, "IDLE", "no change waits for its turn here")
+
+
+def _next_boot(state: Mapping[str, Any]) -> str:
+    if waits_for_fleet(state):
+        return f"the known-good {state['known_good']['release']}, unless that answer changes"
+    return f"the trial of {state['candidate']['release']}"
+
+
+def _command(state: Mapping[str, Any], fleet: Mapping[str, Any]) -> Block:
+    if waits_for_fleet(state):
+        return Command("trialboot go-alone REASON", "To try it here anyway:")
+    if fleet.get("must_reserve") and not fleet["reserved_at"]:
+        return Command("trialboot may-reboot", "Reserve the turn before the reboot:")
+    return ""

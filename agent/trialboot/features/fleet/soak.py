@@ -1,0 +1,43 @@
+"""Judges the API server's view of a soaking node against its contract from before."""
+
+from typing import Final
+
+from trialboot.core.boot_set import Fingerprint
+from trialboot.core.errors import ConfigError
+from trialboot.core.timestamp import Timestamp
+from trialboot.core.verify.cluster_view import ClusterView
+from trialboot.core.verify.contract import Contract
+from trialboot.features.fleet.rules.soak import Observed
+from trialboot.features.fleet.rules.soak_checks import SoakBaseline, observe
+from trialboot.host.door import Host
+from trialboot.verify.amendments import read_amendments
+from trialboot.verify.contract_store import newest_contract
+from trialboot.writers import store
+
+_BASELINE: Final = f"{store.STATE}/soak.json"
+
+
+def judge_soak(
+    host: Host, view: ClusterView, fingerprint: Fingerprint, *, soak: float, now: Timestamp
+) -> Observed:
+    """Return what a view means for the soak of a boot set. Raises `StoreError`."""
+    try:
+        ignored = read_amendments(host).ignore
+    except ConfigError:  # the verification reports it
+        ignored = ()
+    return observe(view, _baseline(host, fingerprint), ignored=ignored, soak=soak, now=now)
+
+
+def _baseline(host: Host, fingerprint: Fingerprint) -> SoakBaseline:
+    """Return the stored baseline; the first poll of a soak takes it from the contract."""
+    stored = store.load(host, _BASELINE, SoakBaseline)
+    if isinstance(stored, SoakBaseline) and stored.fingerprint == fingerprint:
+        return stored
+    contract = newest_contract(host)
+    if not isinstance(contract, Contract):
+        return SoakBaseline(fingerprint=fingerprint)
+    baseline = SoakBaseline(
+        fingerprint=fingerprint, workloads=contract.workloads, resources=contract.resources
+    )
+    store.save(host, _BASELINE, baseline)
+    return baseline

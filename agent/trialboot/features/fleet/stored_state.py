@@ -1,0 +1,82 @@
+"""Reads what this node has stored about its fleet, without any request."""
+
+from typing import Final
+
+from trialboot.core.candidate import Candidate
+from trialboot.core.errors import HostError
+from trialboot.core.facts import Unknown
+from trialboot.core.gate.armed import candidate_of, why_no_permission
+from trialboot.core.gate.board import Asked
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.values import Choice, Trial
+from trialboot.features.fleet.rules.own_entry import refusal_of
+from trialboot.features.fleet.rules.poll import Looked
+from trialboot.features.fleet.rules.poll_times import Remembered, share_of
+from trialboot.features.fleet.rules.reservation import Reservation, current
+from trialboot.host.door import Host
+from trialboot.writers import store
+
+LOOKED: Final = f"{store.STATE}/looked.json"
+"""The result of the last poll of the board: a `Looked`."""
+RESERVATION: Final = f"{store.STATE}/reservation.json"
+"""This node's turn, taken before a shutdown: a `Reservation`."""
+
+
+def read_remembered(host: Host, trial: Trial, outlook: Outlook | None) -> Remembered:
+    """Return the state that determines when this node polls the board next."""
+    last = store.load(host, LOOKED, Looked)
+    return Remembered(
+        trial=trial,
+        wanted=candidate_of(outlook) if outlook else None,
+        refused=refusal_of(trial, outlook),
+        membership=store.load_membership(host),
+        asked=read_answer(host),
+        last=last if isinstance(last, Looked) else None,
+        share=share_of(_identity(host)),
+        reservation=read_reservation(host, trial),
+    )
+
+
+def read_reservation(host: Host, trial: Trial) -> Reservation | None:
+    """Return the reservation for the armed candidate; None if there is none."""
+    stored = store.load(host, RESERVATION, Reservation)
+    return current(stored if isinstance(stored, Reservation) else None, trial)
+
+
+def read_is_control_plane(host: Host) -> bool | None:
+    """Return whether a poll in this boot found this node in the control plane; None: not read."""
+    last = store.load(host, LOOKED, Looked)
+    is_current = isinstance(last, Looked) and last.boot == host.boot_id()
+    return last.is_control_plane if isinstance(last, Looked) and is_current else None
+
+
+def read_answer(host: Host) -> Asked | None:
+    """Return the fleet's last answer in this boot; None if there is none."""
+    asked = store.load(host, store.ASKED, Asked)
+    return asked if isinstance(asked, Asked) else None
+
+
+def read_candidate_of(host: Host, armed: Choice) -> Candidate | Unknown:
+    """Return what the armed candidate changes, if the last outlook was about the same one."""
+    outlook = store.load(host, store.OUTLOOK, Outlook)
+    if not isinstance(outlook, Outlook):
+        return outlook or Unknown("what it changes was not read in this boot")
+    wanted = outlook.wanted
+    is_same = isinstance(wanted, Choice) and wanted.boot_set == armed.boot_set
+    candidate = candidate_of(outlook) if is_same else None
+    return candidate or Unknown("what it changes was not read since it was armed")
+
+
+def read_why_no_permission(host: Host, trial: Trial) -> str:
+    """Return why a reboot would not try the armed candidate; empty if it would, or none is armed.
+
+    A FleetLock server gives its answer only to the reboot itself.
+    """
+    return why_no_permission(trial, read_answer(host), seen=store.load_membership(host).seen)
+
+
+def _identity(host: Host) -> str:
+    try:
+        return host.read_text("/etc/machine-id")
+    except HostError:  # it only has to differ from node to node
+        return host.read_text("/proc/sys/kernel/random/boot_id")

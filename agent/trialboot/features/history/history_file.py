@@ -1,0 +1,29 @@
+"""Reads the history of past boots, for the daemon and for the commands."""
+
+from typing import Final
+
+from trialboot.core.facts import Unknown
+from trialboot.core.timestamp import NEVER, Timestamp
+from trialboot.core.trial.values import Trial, last_failure_is_shared
+from trialboot.core.words import Phase
+from trialboot.features.history.rules.boots import History, PastBoot, last_sound_start
+from trialboot.host.door import Host
+from trialboot.writers import store
+
+HISTORY: Final = f"{store.STATE}/history.json"
+
+
+def read_history(host: Host) -> History | Unknown:
+    """Return the history; empty if there is none, Unknown if it cannot be read."""
+    history = store.load(host, HISTORY, tuple[PastBoot, ...])
+    return () if history is None else history
+
+
+def read_last_sound_start(host: Host, trial: Trial) -> Timestamp:
+    """Return `View.last_sound_start`. The history is only read if the known-good failed too."""
+    if not trial.condemned or not (trial.phase is Phase.STRANDED or last_failure_is_shared(trial)):
+        return NEVER
+    history = read_history(host)
+    if isinstance(history, Unknown):
+        return NEVER
+    return last_sound_start(history, trial.condemned[-1].at)

@@ -1,0 +1,35 @@
+"""Builds HTML and SVG elements. All text in them is escaped when they are written."""
+
+from typing import TypeAlias
+from xml.etree import ElementTree as ET
+
+from trialboot.core.plain_text import visible
+
+Element: TypeAlias = ET.Element
+
+
+def element(kind: str, /, *inside: Element | str, **attributes: str) -> Element:
+    """Return an element. In attribute names `_` becomes `-`, and a trailing `_` is dropped."""
+    result = ET.Element(kind)
+    for key, value in attributes.items():
+        result.set(key.rstrip("_").replace("_", "-"), _safe(value))
+    last: Element | None = None
+    for part in inside:
+        if not isinstance(part, str):
+            result.append(part)
+            last = part
+        elif last is None:
+            result.text = (result.text or "") + _safe(part)
+        else:
+            last.tail = (last.tail or "") + _safe(part)
+    return result
+
+
+def _safe(text: str) -> str:
+    return visible(text, kept="\n\t")
+
+
+def write_page(page: Element) -> str:
+    """Return a whole page as HTML."""
+    text = ET.tostring(page, encoding="unicode", method="html")
+    return f"<!DOCTYPE html>\n{text}\n"

@@ -1,0 +1,83 @@
+"""Keeps the history of past boots up to date. A failure here never stops a trial."""
+
+from datetime import timedelta
+
+from trialboot import __version__
+from trialboot.core.facts import BootId, Unknown
+from trialboot.core.timestamp import timestamp_of
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.values import Trial
+from trialboot.daemon import journal
+from trialboot.features.history.history_file import HISTORY, read_history
+from trialboot.features.history.rules.boots import History, PastBoot, RunningBoot, merged, remember
+from trialboot.host import records
+from trialboot.host.door import Host
+from trialboot.writers import store
+
+_RELEASE = "/proc/sys/kernel/osrelease"
+
+
+class Historian:
+    """Writes the history when an event has changed it.
+
+    The file is read again each time, so the daemon holds none of it in memory.
+    """
+
+    def __init__(self, host: Host, boot: BootId) -> None:
+        self._host = host
+        self._boot = boot
+        self._seen: tuple[Trial, Outlook | None, float | None] | None = None
+        self._trouble = ""
+        self._is_restored = False
+
+    def record(self, trial: Trial, outlook: Outlook | None) -> None:
+        """Write the trial's current state. A failure is logged, once for each reason."""
+        away = store.load_away(self._host, self._boot)
+        if self._seen == (trial, outlook, away):
+            return
+        try:
+            self._record(trial, outlook, away)
+        except Exception as error:  # noqa: BLE001  no error here may stop the trial
+            # The next event catches up, because an entry is built from the whole trial.
+            why = str(error) or type(error).__name__
+            if why != self._trouble:
+                journal.log(f"the history is not kept up to date: {why}")
+            self._trouble = why
+        else:
+            self._seen, self._trouble = (trial, outlook, away), ""
+
+    def _record(self, trial: Trial, outlook: Outlook | None, away: float | None) -> None:
+        history = read_history(self._host)
+        if isinstance(history, Unknown):
+            aside = store.set_aside(self._host, HISTORY)
+            journal.log(f"a new history is begun: {history.why}; it was set aside as {aside}")
+            history = ()
+        if not self._is_restored:
+            history, self._is_restored = self._restore(history), True
+        if trial.boot != self._boot and all(past.boot != trial.boot for past in history):
+            return  # an earlier boot's entry may be updated (a blessing ends late), not added
+        started = self._host.now() - timedelta(seconds=self._host.uptime())
+        seconds = store.load(self._host, store.BOOT_DURATION, float)
+        runs = trial.running
+        now = RunningBoot(
+            at=self._host.moment(),
+            started=timestamp_of(started),
+            release=runs.boot_set.release if runs else self._host.read_text(_RELEASE).strip(),
+            seconds=seconds if isinstance(seconds, float) else None,
+            version=__version__,
+            outlook=outlook,
+            away=away,
+        )
+        updated = remember(history, trial, now)
+        if updated != history:
+            store.save(self._host, HISTORY, updated)
+
+    def _restore(self, history: History) -> History:
+        """Merge the files that an older release could not read into the history, and save it."""
+        for file in records.set_aside_files(self._host, HISTORY):
+            older = records.load_file(file, tuple[PastBoot, ...], file.name)
+            if isinstance(older, tuple):
+                history = merged(older, history)
+                store.save(self._host, HISTORY, history)
+                file.unlink()
+        return history

@@ -1,0 +1,45 @@
+"""Implements `trialboot report`: one trial as a page, for a ticket or a post-mortem."""
+
+import sys
+from pathlib import Path
+
+from trialboot.cli.terminal import log
+from trialboot.core.errors import HostError
+from trialboot.features.history.command import EMPTY, known_history
+from trialboot.features.history.page import trial_page
+from trialboot.features.history.rules.boots import History
+from trialboot.features.history.rules.past_trial import last_trial, trial_at
+from trialboot.host.door import Host
+from trialboot.host.files import errors_as
+from trialboot.host.output import write
+
+_HOST_NAME = "/proc/sys/kernel/hostname"
+
+
+def report(host: Host, *, boot: str = "", output: str = "") -> int:
+    """Write the page of a trial to a file, or else to standard output. Raises `HostError`.
+
+    `boot` is a boot id or its first digits; the default is the last failed trial, if there is one.
+    """
+    history = known_history(host)
+    if not history:
+        raise HostError(EMPTY)
+    place = _find(history, boot) if boot else last_trial(history)
+    node = host.read_text(_HOST_NAME).strip()
+    page = trial_page(trial_at(history, place), node, host.moment())
+    if not output:
+        write(sys.stdout, page)
+        return 0
+    with errors_as(HostError, output):
+        host.path(str(Path(output).absolute())).write_text(page, encoding="utf-8")
+    log(f"written to {output}")
+    return 0
+
+
+def _find(history: History, boot: str) -> int:
+    """Return the index of the boot with this id prefix. Raises `HostError` unless it is unique."""
+    places = [place for place, past in enumerate(history) if past.boot.startswith(boot)]
+    if len(places) == 1:
+        return places[0]
+    how = "more than one recorded boot begins" if places else "no recorded boot begins"
+    raise HostError(f"{how} with {boot}: «trialboot history» has them")

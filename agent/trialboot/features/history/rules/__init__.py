@@ -1,0 +1,1 @@
+"""Builds the history from trials, and finds one trial in it."""

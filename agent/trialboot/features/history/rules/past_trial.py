@@ -1,0 +1,119 @@
+"""Finds the boots of one trial in the history, and says in one sentence how it went."""
+
+from trialboot.core.dataclass import dataclass
+from trialboot.core.trial.values import Moment, first_reason
+from trialboot.core.verify.verdict import Verdict
+from trialboot.core.words import SAME_FAULT, Outcome
+from trialboot.features.history.rules.boots import FAILED, End, History, PastBoot
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PastTrial:
+    """A trial, or another boot that the user asks about, with the boots around it."""
+
+    boot: PastBoot
+    before: PastBoot | None = None
+    """The last known boot before it."""
+    after: tuple[PastBoot, ...] = ()
+    """The boots after a failure, up to the one that has passed its checks."""
+
+    @property
+    def boots(self) -> tuple[PastBoot, ...]:
+        """All boots, the oldest first."""
+        return (*((self.before,) if self.before else ()), self.boot, *self.after)
+
+    @property
+    def story(self) -> tuple[Moment, ...]:
+        """All moments of the trial, the oldest first, each once."""
+        moments = (moment for past in (self.boot, *self.after) for moment in past.story)
+        return tuple(dict.fromkeys(moments))
+
+
+def last_trial(history: History) -> int:
+    """Return the index of the last failed trial, or else of the last trial or the last boot.
+
+    The history must not be empty.
+    """
+    places = range(len(history) - 1, -1, -1)
+    failed = (place for place in places if history[place].end in FAILED)
+    tried = (place for place in places if history[place].trial)
+    return next(failed, next(tried, len(history) - 1))
+
+
+def trial_at(history: History, place: int) -> PastTrial:
+    """Return the trial to which the boot at this index of the history belongs."""
+    if history[place].end in {End.RECOVERED, End.STRANDED}:
+        place = _failure_before(history, place)
+    boot = history[place]
+    after = _aftermath(history[place + 1 :]) if boot.end in FAILED else ()
+    return PastTrial(boot=boot, before=history[place - 1] if place else None, after=after)
+
+
+def _failure_before(history: History, place: int) -> int:
+    """Return the index of the failed boot that caused a rollback; `place` if it is not known."""
+    for earlier in range(place, -1, -1):
+        if history[earlier].condemned_at:
+            return earlier
+    return place
+
+
+def _aftermath(later: History) -> History:
+    found: list[PastBoot] = []
+    for past in later:
+        if past.trial or past.condemned_at:
+            break
+        found.append(past)
+        if past.end is not End.STRANDED and past.end is not End.UNSURE:
+            break
+    return tuple(found)
+
+
+def bad_verdict(past: PastBoot) -> Verdict | None:
+    """Return the last verdict of a boot that was not sound; None if there was none."""
+    bad = [each.verdict for each in past.verdicts if each.verdict.outcome is not Outcome.SOUND]
+    return bad[-1] if bad else None
+
+
+def reason_of(past: PastBoot) -> str:
+    """Return the first reason for the end of a boot, and how many more there are; or empty."""
+    if past.why:
+        return past.why
+    verdict = bad_verdict(past) or (past.verdicts[-1].verdict if past.verdicts else None)
+    return first_reason(verdict) if verdict and verdict.reasons else ""
+
+
+def headline(trial: PastTrial, node: str) -> str:
+    """Return what happened on a node, in one sentence."""
+    kernel = trial.boot.release
+    words = {
+        End.ON_TRIAL: f"{kernel} is on trial on {node}, and has no verdict yet",
+        End.BLESSED: f"{kernel} was tried on {node}, proved itself and became the known-good",
+        End.CONDEMNED: _failure(trial, node),
+        End.NOT_KEPT: f"{kernel} proved itself on {node}, but could not be kept as the known-good",
+        End.CUT_SHORT: f"The trial of {kernel} on {node} was cut short, without a decision",
+        End.RECOVERED: f"{kernel} proved the network of {node} after a rollback",
+        End.STRANDED: f"{node} needs a human: {kernel} runs, and no proven boot set is left",
+        End.SOUND: f"The network of {node} is as it should be on {kernel}; no trial was on",
+        End.WORSE: f"The network of {node} is worse on {kernel}; no trial was on",
+        End.UNSURE: f"It is not known if {kernel} keeps the network of {node}",
+    }
+    return f"{words[trial.boot.end]}."
+
+
+def _failure(trial: PastTrial, node: str) -> str:
+    boot, last = trial.boot, trial.after[-1] if trial.after else None
+    head = f"The trial of {boot.release} on {node} failed"
+    if not boot.trial:
+        head = f"{boot.release} was given up on {node}"
+    back = last.release if last else boot.known_good or "the known-good"
+    if boot.why.startswith(SAME_FAULT):
+        human = "; the node needs a human" if last and last.end is End.STRANDED else ""
+        head = f"The trial of {boot.release} on {node} decided nothing"
+        return f"{head}: {back} had the same fault{human}"
+    if last and last.end is End.STRANDED:
+        return f"{head}, and {back} fails too: the node needs a human"
+    if last and last.end is End.RECOVERED:
+        return f"{head}, and the node went back by itself to {back}, which has passed its checks"
+    # Without a boot id, a later boot reported that this one never came up.
+    goes = "goes" if boot.boot and last is None else "went"
+    return f"{head}, and the node {goes} back to {back}"

@@ -1,0 +1,101 @@
+"""Draws a trial as a picture: its boots one below the other, with its moments on them.
+
+Horizontal positions are in percent and vertical ones in pixels, so that a narrow screen shrinks
+the bars but not the text. Each boot has its own row, so labels cannot overlap.
+"""
+
+from collections.abc import Mapping, Sequence
+from typing import Final, NamedTuple, TypeAlias
+
+from trialboot.core.trial.values import Moment
+from trialboot.core.words import read_as
+from trialboot.features.history.markup import Element, element
+from trialboot.features.history.rules.boots import End, PastBoot
+from trialboot.features.history.rules.past_trial import PastTrial
+
+MAX_DOTS: Final = 14
+"""More dots than this would touch each other on a phone."""
+_ROW: Final = 54
+_LABEL, _BAR, _THICK, _NUMBER = 15, 24, 20, 38
+"""In pixels: the offsets of a row's label and bar, the bar's height, the offset of its numbers."""
+_LONGEST_NAME: Final = 30
+TONES: Final[Mapping[End, str]] = {
+    **dict.fromkeys((End.BLESSED, End.RECOVERED, End.SOUND), "good"),
+    **dict.fromkeys((End.CONDEMNED, End.STRANDED, End.WORSE), "bad"),
+    **dict.fromkeys((End.ON_TRIAL, End.NOT_KEPT, End.CUT_SHORT, End.UNSURE), "open"),
+}
+"""The CSS class for each way in which a boot can end."""
+
+Dot: TypeAlias = tuple[int, Moment]
+"""A moment with its number."""
+
+
+class _Row(NamedTuple):
+    words: str
+    tone: str
+    dots: Sequence[Dot]
+
+    @property
+    def columns(self) -> int:
+        """One column for each moment, but at least one, so that every boot has a bar."""
+        return max(1, len(self.dots))
+
+
+def timeline(past_trial: PastTrial) -> Element:
+    """Return the picture as inline SVG. Its numbers are those of the moments, from 1."""
+    dots: Sequence[Dot] = list(enumerate(past_trial.story, 1))
+    if len(dots) > MAX_DOTS:  # show only the first and the last ones
+        dots = [*dots[: MAX_DOTS // 2], *dots[-(MAX_DOTS // 2) :]]
+    rows = _rows(past_trial, dots)
+    step = 100 / sum(row.columns for row in rows)
+    drawn, left = [], 0
+    for place, row in enumerate(rows):
+        drawn += _draw(row, top=place * _ROW, left=left, step=step)
+        left += row.columns
+    return element(
+        "svg",
+        element("title", f"{len(rows)} boots, one after the other, with the moments of the trial"),
+        *drawn,
+        role="img",
+        width="100%",
+        height=str(len(rows) * _ROW),
+    )
+
+
+def _rows(past_trial: PastTrial, dots: Sequence[Dot]) -> list[_Row]:
+    """Return a row for each boot, and for moments of boots that have no entry."""
+    known = [_row_of(past, dots) for past in past_trial.boots]
+    ids = {past.boot for past in past_trial.boots}
+    others = [dot for dot in dots if dot[1].boot not in ids]
+    before = [dot for dot in others if dot[1].at < past_trial.boot.at]
+    after = [dot for dot in others if dot not in before]
+    return [
+        *([_Row("a boot before", "open", before)] if before else []),
+        *known,
+        *([_Row("the boot after it", "open", after)] if after else []),
+    ]
+
+
+def _row_of(past: PastBoot, dots: Sequence[Dot]) -> _Row:
+    name = past.release
+    name = name if len(name) <= _LONGEST_NAME else f"{name[: _LONGEST_NAME - 1]}…"
+    own = [dot for dot in dots if dot[1].boot == past.boot]
+    return _Row(f"{name}: {read_as(past.end)}", TONES[past.end], own)
+
+
+def _draw(row: _Row, *, top: int, left: int, step: float) -> list[Element]:
+    bar = element(
+        "rect",
+        x=f"{left * step:.2f}%",
+        y=str(top + _BAR),
+        width=f"{row.columns * step:.2f}%",
+        height=str(_THICK),
+        rx="4",
+        class_=row.tone,
+    )
+    drawn = [element("text", row.words, x="0", y=str(top + _LABEL)), bar]
+    for place, (number, moment) in enumerate(row.dots):
+        x, y = f"{(left + place + 0.5) * step:.2f}%", str(top + _NUMBER)
+        title = element("title", f"{moment.at} {moment.text}")
+        drawn.append(element("text", str(number), title, x=x, y=y, class_="number"))
+    return drawn

@@ -1,0 +1,1 @@
+"""`trialboot install`: sets up a host that has the wheel instead of a package."""

@@ -1,0 +1,186 @@
+"""Implements `trialboot install` and `uninstall`, for hosts without a package of trialboot.
+
+They put the units, hooks and scripts of the wheel on the host, and remove them again.
+"""
+
+import hashlib
+import os
+import sys
+from importlib import metadata
+from pathlib import Path
+from typing import Final
+
+from trialboot import __file__ as package_file
+from trialboot.cli.terminal import log, print_lines
+from trialboot.core.errors import HostError
+from trialboot.features.install import local_files
+from trialboot.features.install.local_files import Environment
+from trialboot.features.install.rules.layout import FileChanges
+from trialboot.host import systemd
+from trialboot.host.door import Host
+from trialboot.loaders.boot_files import GRUB_CFG
+from trialboot.loaders.menu_files import KEPT_FIRMWARE, boot_sets
+from trialboot.writers import dropins, store
+
+_INIT: Final = ("/usr/lib/systemd/systemd", "/lib/systemd/systemd")
+_UNITS: Final = "/etc/systemd/system/"
+_STARTED: Final = (
+    *("trialbootd.service", "trialboot-metrics.socket"),
+    *("trialboot-before-reboot.service", "trialboot-kexec.service"),
+    *("trialboot-ask.service", "trialboot-take.service"),
+)
+"""The other units wait for the next boot, as with the distribution packages."""
+_RESTARTED: Final = _STARTED[:2]
+"""The other units act when they are stopped, which must not happen for an upgrade."""
+_HIDDEN: Final = ("/home", "/root", "/run/user", "/tmp", "/var/tmp")  # noqa: S108  nothing is written there
+"""Folders that the sandboxes of our units hide."""
+_IMPORTS: Final = (
+    "import trialboot.daemon.process, trialboot.workers.node, trialboot.workers.render, "
+    "trialboot.workers.verify"
+)
+"""Loads every library that the daemon and its workers need."""
+_BUS: Final = ("org.freedesktop.DBus", "/org/freedesktop/DBus", "org.freedesktop.DBus")
+_UPDATE_GRUB: Final = "/usr/sbin/update-grub"
+_LABELS: Final = "/usr/lib/trialboot/selinux-labels"
+_STOP_SECONDS: Final = 300.0
+_GIVE_BACK_SECONDS: Final = 600.0
+
+
+def this_environment() -> Environment:
+    """Return the environment that this process runs in."""
+    is_virtual = sys.prefix != sys.base_prefix
+    return Environment(
+        files=Path(package_file).parent / "system_files",
+        # An environment has several names for its interpreter; any of them may have started us.
+        python=f"{sys.prefix}/bin/python3" if is_virtual else sys.executable,
+        base=str(Path(sys.executable).resolve()),
+        build=_build(),
+        is_virtual=is_virtual,
+    )
+
+
+def _build() -> str:
+    """Return the hash of the list of installed files, which contains their hashes (PEP 376)."""
+    try:
+        record = metadata.distribution("trialboot").read_text("RECORD")
+    except metadata.PackageNotFoundError:  # a checkout
+        record = None
+    return hashlib.sha256((record or "").encode()).hexdigest()
+
+
+def install(host: Host, environment: Environment | None = None, *, dry_run: bool) -> int:
+    """Put the files of this environment on the host, and start the daemon. Raises `HostError`."""
+    environment = environment or this_environment()
+    _check_host(host)
+    wanted = local_files.contents(host, environment)
+    _check_environment(host, environment)
+    changes = local_files.make_plan(host, wanted)
+    print_lines(_plan_lines(changes))
+    if dry_run or not (changes.write or changes.remove):
+        return 0
+    is_first = not host.exists(local_files.ORIGIN)
+    listed, _ = local_files.read_list(host)
+    local_files.perform(host, changes, wanted)
+    new = [path for path in wanted if is_first or path not in listed]
+    units = [path.removeprefix(_UNITS) for path in new if path.startswith(_UNITS)]
+    if names := [unit for unit in units if b"\n[Install]\n" in wanted[f"{_UNITS}{unit}"]]:
+        host.run(("systemctl", "--no-reload", "enable", *names))
+    _label(host, "add")
+    if systemd.is_systemd_here(host):
+        _start(host, is_first=is_first)
+    local_files.finish(host, changes, wanted)
+    log("installed; «trialboot status» shows what it sees, «trialboot uninstall» removes it")
+    return 0
+
+
+def _label(host: Host, verb: str) -> None:
+    """Add or remove the SELinux labels of the vault, if the host has a policy."""
+    if host.exists("/etc/selinux/config") and host.exists(_LABELS):
+        host.run((_LABELS, verb), timeout=_STOP_SECONDS)
+
+
+def _check_host(host: Host) -> None:
+    if not os.access(host.path("/etc"), os.W_OK):
+        raise HostError("/etc cannot be written: are you root?")
+    if not any(host.exists(path) for path in _INIT):
+        raise HostError("this host has no systemd, which the daemon needs")
+    if local_files.is_packaged(host):
+        raise HostError("trialboot's package is installed, and brings all of this")
+    if local_files.has_conffiles(host):
+        raise HostError("trialboot's package has left its configuration: apt purge trialboot")
+
+
+def _check_environment(host: Host, environment: Environment) -> None:
+    for place in (environment.python, environment.base):
+        if any(Path(place).is_relative_to(folder) for folder in _HIDDEN):
+            raise HostError(
+                f"{place} is closed to services: install trialboot into an environment elsewhere, "
+                "such as /opt/trialboot"
+            )
+    if set(environment.python) & set(" \t\n\"'\\$%;"):
+        raise HostError(f"«{environment.python}» cannot be used in a unit: choose a plainer path")
+    try:
+        host.run((environment.python, "-I", "-c", _IMPORTS))
+    except HostError as error:
+        raise HostError(f"the daemon could not start from this environment: {error}") from error
+
+
+def _plan_lines(changes: FileChanges) -> list[str]:
+    lines = [
+        *(f"write   {path}" for path in changes.write),
+        *(f"remove  {path}" for path in changes.remove),
+        *(f"leave   {path}: it has changed since trialboot wrote it" for path in changes.left),
+    ]
+    return lines or ["all is in place"]
+
+
+def _start(host: Host, *, is_first: bool) -> None:
+    host.run(("systemctl", "daemon-reload"))
+    host.run(("systemd-tmpfiles", "--create", "trialboot.conf"))
+    host.call(*_BUS, "ReloadConfig")
+    if is_first:
+        systemd.start_ours(host, "start", *_STARTED)
+    else:
+        systemd.start_ours(host, "try-restart", *_RESTARTED)
+
+
+def uninstall(host: Host, environment: Environment | None = None) -> int:
+    """Give the boot loader back, and delete what `install` wrote. Raises `HostError`."""
+    if not os.access(host.path("/etc"), os.W_OK):
+        raise HostError("/etc cannot be written: are you root?")
+    if not host.exists(local_files.LIST):
+        log("nothing on this host was written by «trialboot install»")
+        return 0
+    _give_back(host, environment or this_environment())
+    for setting in dropins.DoctorSetting:
+        if dropins.is_set(host, setting):
+            try:
+                dropins.remove(host, setting)
+            except HostError as error:
+                log(str(error))
+    _label(host, "remove")
+    host.run((local_files.REMOVE,), timeout=_STOP_SECONDS)
+    if host.exists(GRUB_CFG) and host.exists(_UPDATE_GRUB):
+        host.run((_UPDATE_GRUB,), timeout=_STOP_SECONDS)
+    log("removed")
+    places = (store.STATE, boot_sets(host), KEPT_FIRMWARE, "/etc/trialboot")
+    if rest := [place for place in places if host.exists(place)]:
+        log(f"what was kept and learned stays, to be deleted by hand: {' '.join(rest)}")
+    return 0
+
+
+def _give_back(host: Host, environment: Environment) -> None:
+    """Stop the daemon and give the boot loader back; if that fails, start the daemon again."""
+    is_running = systemd.is_systemd_here(host)
+    if is_running:
+        host.run(("systemctl", "stop", "trialboot*"), timeout=_STOP_SECONDS)
+    worker = (environment.python, "-I", "-B", "-m", "trialboot.workers.uninstall")
+    try:
+        host.run(worker, timeout=_GIVE_BACK_SECONDS)
+    except HostError as error:
+        if is_running:
+            systemd.start_ours(host, "start", *_STARTED)
+        raise HostError(
+            f"nothing was removed: the boot loader could not be given back: {error}. Repair "
+            f"that, or give it back by hand (by-hand.md) and run {local_files.REMOVE}"
+        ) from error

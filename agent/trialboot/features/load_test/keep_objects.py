@@ -1,0 +1,199 @@
+"""Keeps the CNI's compiled programs for the load test, with their results on this kernel."""
+
+import hashlib
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from trialboot.core.dataclass import dataclass
+from trialboot.core.facts import Unknown
+from trialboot.features.load_test import object_store
+from trialboot.features.load_test.cni_objects import CompiledObject, read_objects
+from trialboot.features.load_test.load_test import (
+    MANIFEST,
+    THIS_KERNEL,
+    Kernels,
+    Load,
+    Result,
+    is_tried_on,
+    read_running,
+    with_limits,
+)
+from trialboot.features.load_test.rules.bpf_elf import program_names
+from trialboot.features.load_test.rules.in_use import (
+    LoadedProgram,
+    claimed_names,
+    fewest_objects,
+    programs_in_use,
+)
+from trialboot.features.load_test.rules.result import (
+    Accepted,
+    KeptObject,
+    Manifest,
+    RefusedProgram,
+)
+from trialboot.host.door import Host
+from trialboot.writers import store
+
+
+@dataclass(frozen=True, slots=True)
+class _Found:
+    """An object, and which of its programs are loaded now."""
+
+    object: CompiledObject
+    digest: str
+    only: frozenset[str] | None
+    """None if that cannot be determined; then all programs count."""
+
+
+def keep(host: Host, *, seconds: float, ask: Kernels = THIS_KERNEL) -> Manifest:
+    """Keep only the objects that the next load test needs, because its time is limited.
+
+    Call this on a boot whose verdict is sound. Raises `HostError` and `StoreError`.
+    """
+    running, loaded = read_running(host), tuple(ask.loaded())
+    before = store.load(host, MANIFEST, Manifest)
+    known = before.objects if isinstance(before, Manifest) else ()
+    there, left_out = read_objects(host)
+    found = list(_find(host, there, known, loaded))
+    seen = hashlib.sha256(
+        "\n".join(sorted(map(_hashed_line, found))).encode(errors="surrogateescape")
+    )
+    tags = frozenset(one.tag for one in loaded)
+    controls: dict[str, KeptObject] = {}
+    if isinstance(before, Manifest) and is_tried_on(before, running):
+        shipped = {program.tag for one in known if one.shipped for program in one.used}
+        is_same = before.seen == seen.hexdigest() and shipped <= tags
+        are_whole = all(isinstance(object_store.recall(host, one.digest), bytes) for one in known)
+        if is_same and are_whole and fewest_objects(known) == known:
+            return before
+        controls = {one.digest: one for one in known}
+    by_digest: dict[str, _Found] = {}
+    for one in found:
+        by_digest.setdefault(one.digest, one)
+    load = with_limits(host, host.monotonic() + seconds, ask.load)
+    used = tuple(_keep_objects(host, by_digest.values(), controls, load, tags))
+    kept = fewest_objects(used)
+    reasons = {
+        "objects that the CNI does not use": len(by_digest) - len(used),
+        "objects whose programs in use others hold too": len(used) - len(kept),
+    }
+    manifest = Manifest(
+        boot=host.boot_id(), release=running.release, version=running.version,
+        seen=seen.hexdigest(), objects=kept, probes=ask.probe(host),
+        left_out=(*left_out, *(f"{count} {why}" for why, count in reasons.items() if count)),
+    )  # fmt: skip
+    store.save(host, MANIFEST, manifest)
+    object_store.forget_others(host, {one.digest for one in kept})
+    return manifest
+
+
+def _hashed_line(found: _Found) -> str:
+    """Return an object's line in the hash `Manifest.seen`, which detects changes."""
+    return " ".join((found.object.name, found.digest, *sorted(found.only or ())))
+
+
+# --- which objects are there, and in use ---------------------------------------------------------
+
+
+def _find(
+    host: Host,
+    there: Sequence[CompiledObject],
+    known: Sequence[KeptObject],
+    loaded: Sequence[LoadedProgram],
+) -> Iterator[_Found]:
+    """Yield the objects that are there, each with its programs in use.
+
+    While the agent recompiles, some are empty, truncated or missing; the kept copies replace them.
+    """
+    used = {one.digest: frozenset(program.name for program in one.used) for one in known}
+    wholes = [one if one.shipped else _complete(host, one, known) for one in there]
+    compiled = (_declared_programs(one.content) for one in wholes if not one.shipped)
+    claimed = claimed_names(compiled)
+    for whole in wholes:
+        digest = hashlib.sha256(whole.content).hexdigest()
+        only = _in_use(whole, loaded, claimed)
+        if only is None and not whole.shipped:  # perhaps it was known before
+            only = used.get(digest) or None
+        yield _Found(whole, digest, only)
+    names = {_file_name(one.name) for one in there}
+    missing = [one for one in known if not one.shipped and _file_name(one.name) not in names]
+    for kept in missing:
+        content = object_store.recall(host, kept.digest)
+        if isinstance(content, bytes):
+            gone = CompiledObject(kept.name, content, shipped=False)
+            if only := _in_use(gone, loaded, claimed):
+                yield _Found(gone, kept.digest, only)
+
+
+def _complete(host: Host, one: CompiledObject, known: Sequence[KeptObject]) -> CompiledObject:
+    """Return an object or, if it is incomplete, the kept copy of its last complete version."""
+    if _declared_programs(one.content):
+        return one
+    for kept in known:
+        content = object_store.recall(host, kept.digest) if kept.name == one.name else b""
+        if isinstance(content, bytes) and _declared_programs(content):
+            return replace(one, content=content)
+    return one
+
+
+def _in_use(
+    one: CompiledObject, loaded: Sequence[LoadedProgram], claimed: frozenset[str]
+) -> frozenset[str] | None:
+    """Return which programs of an object are loaded; None if that cannot be determined."""
+    names = frozenset() if one.shipped else _declared_programs(one.content)
+    return programs_in_use(one.name, names, loaded, claimed) if names else None
+
+
+def _declared_programs(content: bytes) -> frozenset[str]:
+    """Return the names of the programs in an object; empty if it is incomplete."""
+    try:
+        return program_names(content)
+    except ValueError:
+        return frozenset()
+
+
+def _file_name(path: str) -> str:
+    return path.rpartition("/")[2]
+
+
+# --- their results on this kernel ----------------------------------------------------------------
+
+
+def _keep_objects(
+    host: Host,
+    found: Iterable[_Found],
+    controls: Mapping[str, KeptObject],
+    load: Load,
+    tags: frozenset[str],
+) -> Iterator[KeptObject]:
+    """Store each object that is in use, and load it, unless `controls` has its result already.
+
+    Objects in an agent's image share program names, so their programs are identified by tag.
+    """
+    for one in found:
+        if one.only is not None and not one.only:
+            continue
+        content, shipped = one.object.content, one.object.shipped
+        only = one.only or frozenset()
+        control = _known_result(controls.get(one.digest), only)
+        if control is None:
+            control = load(content, one.object.name, only)
+        programs = control.programs if isinstance(control, Accepted) else ()
+        used = tuple(p for p in programs if (p.tag in tags if shipped else p.name in only))
+        if used or not shipped:
+            object_store.keep(host, content)
+            yield KeptObject(
+                name=one.object.name, digest=one.digest, size=len(content), shipped=shipped,
+                control=control, used=used,
+            )  # fmt: skip
+
+
+def _known_result(before: KeptObject | None, only: frozenset[str]) -> Result | None:
+    """Return this kernel's earlier result for these programs; None if not all were tried."""
+    if before is None or isinstance(before.control, Unknown):
+        return None
+    if isinstance(before.control, RefusedProgram):
+        return before.control if not only or before.control.program in only else None
+    was_whole = before.shipped or not before.used
+    names = {program.name for program in before.control.programs}
+    return before.control if was_whole or (only and only <= names) else None

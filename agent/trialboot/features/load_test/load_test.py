@@ -1,0 +1,156 @@
+"""The load test: loads a CNI's kept programs into another kernel.
+
+Each object is loaded whole, in a process of its own that may hang or die. Only a refusal counts
+against the kernel, no other failure.
+"""
+
+import json
+import re
+from collections.abc import Callable, Iterable
+from typing import Final, TypeAlias
+
+from trialboot.core.dataclass import dataclass
+from trialboot.core.errors import HostError
+from trialboot.core.facts import Unknown
+from trialboot.core.kernel import Kernel
+from trialboot.core.record import parse, plain
+from trialboot.core.regex import regex
+from trialboot.core.verify.verdict import Check
+from trialboot.features.load_test import libbpf, object_store
+from trialboot.features.load_test.loaded_programs import read_loaded
+from trialboot.features.load_test.probes import read_probes
+from trialboot.features.load_test.rules.in_use import LoadedProgram
+from trialboot.features.load_test.rules.result import (
+    Accepted,
+    LoadTest,
+    Manifest,
+    Probe,
+    RefusedProgram,
+    Tried,
+    load_check,
+    why_no_evidence,
+    why_none_kept,
+)
+from trialboot.host import confined
+from trialboot.host.door import Host
+from trialboot.host.files import errors_as
+from trialboot.readers import kernel
+from trialboot.writers import store
+
+MANIFEST: Final = object_store.MANIFEST
+RESULT: Final = f"{store.RUN}/load-test.json"
+
+Result: TypeAlias = Accepted | RefusedProgram | Unknown
+Load: TypeAlias = Callable[[bytes, str, frozenset[str]], Result]
+"""Loads an object (content, name), or only the named programs of it."""
+
+_SECONDS_PER_OBJECT: Final = 20.0
+_MEMORY: Final = 2 << 30  # address space of the process that loads
+_MIN_AVAILABLE_MIB: Final = 512
+_MEM_AVAILABLE: Final = regex(r"^MemAvailable: +(\d+) kB$", re.MULTILINE)
+
+
+def _read_loaded() -> tuple[LoadedProgram, ...]:
+    with errors_as(HostError, "the loaded programs cannot be listed"):
+        return read_loaded()
+
+
+@dataclass(frozen=True, slots=True)
+class Kernels:
+    """The calls to the running kernel; tests replace them."""
+
+    load: Load
+    probe: Callable[[Host], tuple[Probe, ...]] = read_probes
+    loaded: Callable[[], Iterable[LoadedProgram]] = _read_loaded
+
+
+def load_confined(
+    content: bytes,
+    name: str,
+    only: frozenset[str] = frozenset(),
+    *,
+    seconds: float = _SECONDS_PER_OBJECT,
+) -> Result:
+    """Load an object, or `only` some of its programs, in a child process.
+
+    Returns Unknown if the child dies or takes too long.
+    """
+    library = libbpf.find_library()
+
+    def load() -> bytes:
+        tried = Tried(name=name, digest="", result=libbpf.load(content, name, library, only))
+        return json.dumps(plain(tried)).encode()
+
+    try:
+        answer = confined.call(load, seconds=seconds, memory=_MEMORY)
+        return parse(Tried, json.loads(answer)).result
+    except (HostError, ValueError) as error:
+        return Unknown(str(error))
+
+
+THIS_KERNEL: Final = Kernels(load_confined)
+
+
+def run(host: Host, *, seconds: float, ask: Kernels = THIS_KERNEL) -> LoadTest:
+    """Load the kept objects into this kernel, for at most `seconds`. Raises `HostError`."""
+    began = host.monotonic()
+    boot, running = host.boot_id(), read_running(host)
+    manifest = store.load(host, MANIFEST, Manifest)
+    if not isinstance(manifest, Manifest):
+        return LoadTest(boot=boot, release=running.release, not_needed=why_none_kept(manifest))
+    if is_tried_on(manifest, running):
+        why = "the kernel is the one that they were tried on"
+        return LoadTest(boot=boot, release=running.release, not_needed=why)
+    load = with_limits(host, began + seconds, ask.load)
+    probes = ask.probe(host)
+    tried = []
+    for kept in manifest.objects:
+        used = frozenset(program.name for program in kept.used)
+        content = why_no_evidence(kept) or object_store.recall(host, kept.digest)
+        result = content if isinstance(content, Unknown) else load(content, kept.name, used)
+        tried.append(Tried(name=kept.name, digest=kept.digest, result=result))
+    return LoadTest(
+        boot=boot, release=running.release, objects=tuple(tried), probes=probes,
+        seconds=round(host.monotonic() - began, 3),
+    )  # fmt: skip
+
+
+def judge(host: Host) -> Check:
+    """Return the check of this boot, from what is kept and the result of its load test."""
+    manifest, test = store.load(host, MANIFEST, Manifest), store.load(host, RESULT, LoadTest)
+    return load_check(manifest, test, host.boot_id())
+
+
+def read_running(host: Host) -> Kernel:
+    """Return the kernel that runs. Raises `HostError`."""
+    running = kernel.read_kernel(host)
+    if isinstance(running, Unknown):
+        raise HostError(f"the running kernel is not known: {running.why}")
+    return running
+
+
+def is_tried_on(manifest: Manifest, running: Kernel) -> bool:
+    """Return whether the objects were tried on this kernel."""
+    return (manifest.release, manifest.version) == (running.release, running.version)
+
+
+def with_limits(host: Host, until: float, load: Load) -> Load:
+    """Return a function that calls `load` only while there is time and enough memory."""
+
+    def load_within_limits(content: bytes, name: str, only: frozenset[str]) -> Result:
+        if host.monotonic() > until:
+            return Unknown("the time for the load test was up before its turn")
+        if _available_memory(host) < _MIN_AVAILABLE_MIB:
+            return Unknown(f"less than {_MIN_AVAILABLE_MIB} MiB of memory are available")
+        return load(content, name, only)
+
+    return load_within_limits
+
+
+def _available_memory(host: Host) -> int:
+    """Return MemAvailable in MiB; 0 if it cannot be read."""
+    try:
+        match = _MEM_AVAILABLE.search(host.read_text("/proc/meminfo"))
+    except HostError:
+        return 0
+    return int(match[1]) >> 10 if match else 0

@@ -1,0 +1,1 @@
+"""Parses compiled eBPF objects, and judges whether a kernel accepts them."""

@@ -1,0 +1,1 @@
+"""Notifications: passes the events of a trial to the operator's programs."""

@@ -1,0 +1,1 @@
+"""Decides which events are sent, and what a program receives."""

@@ -1,0 +1,90 @@
+"""Defines the notification that the operator's programs receive, and its JSON document."""
+
+from typing import Any, Final
+
+from trialboot.core.dataclass import dataclass
+from trialboot.core.language import Word
+from trialboot.core.plain_text import one_line
+from trialboot.core.timestamp import Timestamp
+from trialboot.core.trial.actions import Keep, PinKnownGood
+from trialboot.core.trial.values import Decision, Trial
+
+FORMAT: Final = 1
+"""Number of the document's format. Keys may be added to a format, and never renamed."""
+
+
+class NotifiedEvent(Word):
+    """The event names that programs receive: never rename one."""
+
+    TRIAL_BEGAN = "trial-began"
+    TRIAL_UNSURE = "trial-unsure"
+    BLESSED = "blessed"
+    TRIAL_FAILED = "trial-failed"
+    KNOWN_GOOD_DAMAGED = "known-good-damaged"
+    STRANDED = "stranded"
+    RECOVERED = "recovered"
+    NETWORK_WORSE = "network-worse"
+    RESOLVED = "resolved"
+    """A problem that was reported is over, and no other event says so."""
+    TEST = "test"
+    """Nothing has happened: the operator is testing the programs."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Notification:
+    """One event, as each program receives it."""
+
+    event: NotifiedEvent
+    text: str
+    """What happened, in one line without the host's name."""
+    at: Timestamp
+    boot: str
+    kernel: str = ""
+    """Release of the running kernel; empty if that is not known."""
+    candidate: str = ""
+    """Release of the candidate; empty without one."""
+    reasons: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Delivery:
+    """A notification that one program has not accepted yet."""
+
+    program: str
+    """Its file name."""
+    notification: Notification
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Known:
+    """The state from which events are derived: the trial, and any damage to the known-good."""
+
+    trial: Trial
+    damage: tuple[str, ...] = ()
+    alarmed: bool = False
+    """A problem was reported, and its end has not been reported yet."""
+
+
+def is_open(decision: Decision) -> bool:
+    """Return whether a boot set is still to be kept or pinned, which may fail."""
+    return any(isinstance(action, Keep | PinKnownGood) for action in decision.todo)
+
+
+def line_of(notification: Notification, host: str) -> str:
+    """Return what happened on which host, as one line that can be printed."""
+    return " ".join(one_line(f"{host}: {notification.text}").split())
+
+
+def document_of(notification: Notification, host: str) -> dict[str, Any]:
+    """Return the document that a program reads. Unknown values are None."""
+    return {
+        "format": FORMAT,
+        "event": str(notification.event),
+        "host": one_line(host),
+        "line": line_of(notification, host),
+        "kernel": one_line(notification.kernel) or None,
+        "candidate": one_line(notification.candidate) or None,
+        "reasons": [*map(one_line, notification.reasons)],
+        "time": notification.at,
+        "boot": notification.boot,
+    }

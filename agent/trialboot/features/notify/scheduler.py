@@ -1,0 +1,114 @@
+"""Reports events to the operator's programs: queues each, and starts the notify worker.
+
+A program never delays a trial; before a rollback it gets a few seconds. Undelivered events stay on
+disk, and are delivered after the reboot.
+"""
+
+from contextlib import suppress
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.errors import StoreError, TrialbootError
+from trialboot.core.trial.after_downgrade import only_reports
+from trialboot.core.trial.values import Decision
+from trialboot.daemon.jobs import Tools
+from trialboot.features.notify import queue
+from trialboot.features.notify.rules.notification import Delivery, Known, is_open
+from trialboot.readers.operator_programs import read_notifiers
+from trialboot.writers import store
+
+NOTIFY: Final = "trialboot-notify.service"
+BEFORE_REBOOT: Final = 10.0
+"""Seconds that a rollback waits for the programs."""
+FIRST_PAUSE, LONGEST_PAUSE = 60.0, 14400.0
+"""Seconds between two attempts to deliver: at first, and at most."""
+_BACKOFF_FACTOR: Final = 4
+KNOWN: Final = f"{store.STATE}/notified.json"
+"""The state at the last event, so that a decision just before a power cut is reported after it."""
+
+
+class Notices:
+    """Owns the timer `notify` of the loop."""
+
+    def __init__(self, tools: Tools, decision: Decision) -> None:
+        """`decision` is the stored one: if no older state is known, events are counted from it."""
+        self._host, self._loop, self._publisher, self._jobs = tools
+        self._pause = FIRST_PAUSE
+        known = store.load(self._host, KNOWN, Known)
+        # A record that is restored after a downgrade holds no new events.
+        if not isinstance(known, Known) or (
+            only_reports(known.trial) and decision.trial.known_good
+        ):
+            known = Known(trial=decision.trial)
+        self._known = known
+
+    def learn(self, decision: Decision, damage: tuple[str, ...] | None) -> None:
+        """Queue the events since the last call. Never raises, as it is not part of a trial.
+
+        `damage` is what the known-good has lost on disk, or None before the first snapshot. Events
+        that cannot be queued now are queued by the next call.
+        """
+        lost = self._known.damage if damage is None else damage
+        after = replace(self._known, trial=decision.trial, damage=lost)
+        if after == self._known or is_open(decision):
+            return
+        try:
+            self._known = self._queue(self._known, after)
+        except Exception as error:  # noqa: BLE001  no error here may stop the trial
+            self._publisher.set_trouble("notices", str(error) or type(error).__name__)
+        else:
+            self._publisher.clear_trouble("notices")
+
+    def _queue(self, before: Known, after: Known) -> Known:
+        """Queue the events between two states; return the later one, with `alarmed` updated."""
+        programs = read_notifiers(self._host)
+        if not programs:
+            # A program that is added later gets only the events from then on.
+            self._host.path(KNOWN).unlink(missing_ok=True)
+            return replace(after, alarmed=False)
+        # Few hosts have programs.
+        from trialboot.features.notify.rules.events import is_alarmed, notifications  # noqa: PLC0415
+
+        events = notifications(before, after, self._host.moment())
+        if events:
+            queue.add(
+                self._host,
+                (
+                    Delivery(program=program.name, notification=event)
+                    for event in events
+                    for program in programs
+                ),
+            )
+            self._pause = FIRST_PAUSE
+            self._loop.set_timer("notify", 0)
+        after = replace(after, alarmed=is_alarmed(before, after, events))
+        with suppress(StoreError):  # at worst the next process queues them once more
+            store.save(self._host, KNOWN, after)
+        return after
+
+    def start(self) -> None:
+        """Start the worker if any event is still undelivered."""
+        if queue.is_any_waiting(self._host):
+            self._loop.set_timer("notify", LONGEST_PAUSE)  # its end may be missed
+            self._jobs.start(NOTIFY)
+
+    def end(self, result: str) -> None:
+        """Start the worker again, after longer and longer pauses, until all is delivered."""
+        if result == "done":  # but something may have been queued since
+            self._publisher.clear_trouble("notify")
+            self._pause = FIRST_PAUSE
+        else:
+            self._publisher.add_worker_trouble("notify", result, None)
+        if queue.is_any_waiting(self._host):
+            self._loop.set_timer("notify", self._pause)
+            self._pause = min(_BACKOFF_FACTOR * self._pause, LONGEST_PAUSE)
+        self._publisher.write()
+
+    def hurry(self) -> None:
+        """Deliver pending events before a reboot, for a few seconds at most. Never raises."""
+        if not queue.is_any_waiting(self._host):
+            return
+        try:
+            self._jobs.run(NOTIFY, BEFORE_REBOOT)
+        except TrialbootError as error:
+            self._publisher.set_trouble("notify", str(error))

@@ -1,0 +1,108 @@
+"""trialboot-notify.service: passes events to the operator's programs.
+
+Each program gets the events in the order in which they happened. One that fails is started again
+for the same event when the daemon next starts this worker; its later events wait until then.
+"""
+
+from typing import Final
+
+from trialboot.core.errors import HostError
+from trialboot.core.plain_text import as_json
+from trialboot.core.verify.operator_checks import CheckLevel, judge_result
+from trialboot.features.notify import queue
+from trialboot.features.notify.rules.notification import (
+    Delivery,
+    Notification,
+    NotifiedEvent,
+    document_of,
+    line_of,
+)
+from trialboot.host.door import Host
+from trialboot.host.files import write_durably
+from trialboot.host.output import say
+from trialboot.readers.operator_programs import OperatorProgram, read_notifiers
+from trialboot.writers import store
+
+SECONDS: Final = 30.0
+"""The time limit of one program for one event."""
+MAX_SECONDS: Final = 240.0
+"""The time limit of all programs together; the service has a minute more (TimeoutStartSec=)."""
+GIVEN_UP: Final = 86400.0
+"""Seconds, within one boot, after which an event is dropped for a program that still fails."""
+DOCUMENT: Final = f"{store.RUN}/notification.json"
+"""The standard input of the last program that was run."""
+TEST: Final = f"{store.RUN}/notify-test"
+"""The operator creates this file to test all programs."""
+_MAX_OUTPUT_BYTES: Final = 4096  # per program
+
+
+def work(host: Host) -> None:
+    """Run the programs for all queued events. Raises `HostError` with those that failed."""
+    name = host.read_text("/proc/sys/kernel/hostname").strip()
+    programs = {program.name: program for program in read_notifiers(host)}
+    _add_test(host, tuple(programs))
+    until = host.monotonic() + MAX_SECONDS
+    failed: dict[str, str] = {}
+    while host.monotonic() < until and (queued := queue.first(host, failed)):
+        delivery = queued.delivery
+        program = programs.get(delivery.program)
+        why = _deliver(host, program, delivery.notification, name) if program else "is gone"
+        say(f"{delivery.notification.event}: {delivery.program} {why or 'has taken it'}")
+        if program and why and _age(host, queued) < GIVEN_UP:
+            failed[delivery.program] = why
+        else:
+            queue.remove(queued)
+    if failed:
+        raise HostError("; ".join(f"{program} {why}" for program, why in failed.items()))
+
+
+def _age(host: Host, queued: queue.Queued) -> float:
+    """Return for how many seconds an event has certainly waited: at most the uptime.
+
+    Otherwise a clock that is ahead until it is synchronised could make all events look years old.
+    """
+    return min(host.now().timestamp() - queued.since, host.uptime())
+
+
+def _deliver(host: Host, program: OperatorProgram, notification: Notification, name: str) -> str:
+    """Run a program for an event; return why it failed, or an empty string."""
+    if program.refusal:
+        return f"was not run: {program.refusal}"
+    document = host.path(DOCUMENT)
+    content = as_json(document_of(notification, name), indent=1)
+    try:
+        write_durably(document, f"{content}\n".encode())
+        ran = host.run_check(
+            # The shell opens the document as standard input, and executes the program.
+            [
+                *("/bin/sh", "-c", 'document=$1; shift; exec "$@" <"$document"', "sh"),
+                *(str(document), str(program.path)),
+                *(str(notification.event), line_of(notification, name)),
+            ],
+            seconds=SECONDS,
+            most_bytes=_MAX_OUTPUT_BYTES,
+            environment={"TRIALBOOT_BOOT": notification.boot},
+        )
+    except OSError as error:
+        return f"was not run: {DOCUMENT}: {error.strerror}"
+    except HostError as error:
+        return f"was not run: it {error}"
+    result = judge_result(
+        program.name, CheckLevel.WANTED, code=ran.code, output=ran.output, seconds=ran.seconds
+    )
+    return result.why
+
+
+def _add_test(host: Host, programs: tuple[str, ...]) -> None:
+    """Queue a test event for all programs, if the operator has asked for one."""
+    if not host.exists(TEST):
+        return
+    host.path(TEST).unlink()
+    notification = Notification(
+        event=NotifiedEvent.TEST,
+        text="a test of the notifications; nothing has happened",
+        at=host.moment(),
+        boot=host.boot_id(),
+        kernel=host.read_text("/proc/sys/kernel/osrelease").strip(),
+    )
+    queue.add(host, (Delivery(program=each, notification=notification) for each in programs))

@@ -1,0 +1,89 @@
+"""Implements `trialboot rehearse`: rehearses the next boot's kernel now, and prints the result."""
+
+from contextlib import suppress
+from typing import Final
+
+from trialboot.cli.daemon import call_daemon
+from trialboot.cli.refresh import read_latest_state
+from trialboot.cli.terminal import print_json, print_screen, progress_line
+from trialboot.core.errors import HostError
+from trialboot.core.nextboot.objection import objection_of
+from trialboot.core.record import plain
+from trialboot.features.rehearsal.last_result import RECORD, has_qemu
+from trialboot.features.rehearsal.rules.result import Rehearsal, rows_of, sentence_of
+from trialboot.host import systemd
+from trialboot.host.door import Host
+from trialboot.report.layout import Block, Headline, Table, Tone
+from trialboot.report.rows import labeled, minutes
+from trialboot.writers import store
+
+_UNIT: Final = "trialboot-rehearse.service"
+_LIMIT: Final = 2760.0
+"""Seconds: a little more than the unit's time limit."""
+_ACCEPTED, _REFUSED, _UNKNOWN = 0, 1, 2
+_RESULTS: Final = {
+    _ACCEPTED: (Tone.GOOD, "ACCEPTED"),
+    _REFUSED: (Tone.BAD, "REFUSED"),
+    _UNKNOWN: (Tone.WARNING, "UNKNOWN"),
+}
+
+
+def rehearse(host: Host, *, as_json: bool) -> int:
+    """Run a rehearsal and print its result; return 0 accepted, 1 refused, 2 not known."""
+    guest = host.architecture.guest
+    if not guest.qemu:
+        raise HostError("nothing can be rehearsed on this architecture yet")
+    if not has_qemu(host):
+        raise HostError(f"{guest.qemu} is not installed: on Debian, apt install {guest.package}")
+    if why := _why_too_early(host):
+        raise HostError(f"nothing was rehearsed: {why}")
+    before = store.load(host, RECORD, Rehearsal)
+    took = before.seconds if isinstance(before, Rehearsal) else 0
+    usual = f"the last one took {minutes(took)}" if took else "without KVM it takes minutes"
+    with progress_line() as show:
+        text = f"rehearsing in a small virtual machine; {usual}"
+        result = systemd.run_unit(host, _UNIT, _LIMIT, lambda at: show(minutes(at), text))
+    trouble = store.load(host, store.trouble_of("rehearse"), store.Trouble)
+    if result != "success":
+        why = trouble.why if isinstance(trouble, store.Trouble) else result
+        raise HostError(f"nothing was rehearsed: {why}")
+    with suppress(HostError):  # the daemon may not be running
+        call_daemon(host, "Look")
+    found = store.load(host, RECORD, Rehearsal)
+    if not isinstance(found, Rehearsal) or found == before:
+        nothing = "the next boot starts the kernel that runs; there is nothing to rehearse"
+        screen = [Headline(Tone.GOOD, "NO CHANGE", nothing)]
+        print_json({"release": None}) if as_json else print_screen(screen)
+        return _ACCEPTED
+    answer = plain(found)
+    del answer["is"]  # only here: the class names in its rows are a released interface
+    print_json(answer) if as_json else print_screen(rehearsal_screen(found))
+    return code_of(found)
+
+
+def _why_too_early(host: Host) -> str:
+    """Wait for a snapshot of the latest change; return why there is none, or an empty string."""
+    try:
+        following = read_latest_state(host)["next"]
+    except HostError:  # without a daemon the service reads the host itself
+        return ""
+    return str((following or {}).get("outdated") or "")
+
+
+def code_of(found: Rehearsal) -> int:
+    """Return the exit code: 0 accepted, 1 refused, 2 not known."""
+    if found.refused or found.initrd:
+        return _REFUSED
+    return _UNKNOWN if found.unknown else _ACCEPTED
+
+
+def rehearsal_screen(found: Rehearsal) -> list[Block]:
+    """Return what a rehearsal has shown.
+
+    Without an answer from the guest, refusals of the initrd or from an earlier run still count.
+    """
+    rows = rows_of(found)
+    reasons = [objection_of(row) or f"{row.subject}: {row.why}" for row in rows]
+    result = ("result", sentence_of(found).removeprefix("Rehearsed: "))
+    headline = Headline(*_RESULTS[code_of(found)], found.release)
+    return [headline, "", Table([result, *labeled("refused", reasons)])]

@@ -1,0 +1,60 @@
+"""Writes the initramfs of a rehearsal: our program, the CNI's objects and the plan."""
+
+import json
+from collections.abc import Mapping
+from typing import Final
+
+from trialboot.core.dataclass import dataclass
+from trialboot.core.errors import StoreError
+from trialboot.core.record import plain
+from trialboot.features.load_test import libbpf
+from trialboot.features.rehearsal.guest.files import Files
+from trialboot.features.rehearsal.guest.modules import GuestModules, put_modules
+from trialboot.features.rehearsal.guest.python import put_program
+from trialboot.features.rehearsal.rules.guest import PLAN, Plan
+from trialboot.features.rehearsal.rules.pod_path import POD
+from trialboot.host.door import Host
+from trialboot.host.files import errors_as
+
+_PROGRAM: Final = "trialboot.features.rehearsal.guest.init"
+_POD_PROGRAM: Final = "trialboot.features.rehearsal.guest.pod"
+_LIBRARIES: Final = (*libbpf.LIBRARIES, "libgcc_s.so.1")
+"""Libraries that are loaded by name at run time; libgcc_s when a thread exits."""
+_EMPTY: Final = ("dev", "proc", "sys", "run", "tmp", "root", "var")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Contents:
+    """What the guest gets in addition to our program."""
+
+    plan: Plan
+    files: Mapping[str, bytes]
+    """Path in the guest -> content."""
+    taken: tuple[str, ...] = ()
+    """Files and programs of this host, each added at its own path."""
+    modules: GuestModules | None = None
+    """Where the modules are that the plan names; None for a kernel without modules."""
+
+
+def write_image(host: Host, path: str, contents: Contents) -> None:
+    """Write the initramfs. Raises `TrialbootError`."""
+    files = Files(host)
+    for folder in _EMPTY:
+        files.put_folder(folder)
+    files.put_device("dev/console", 5, 1)
+    files.put_device("dev/urandom", 1, 9)  # Python asks for random numbers before it runs anything
+    put_program(files, host, _PROGRAM)
+    if any(step.command[0] == POD for step in contents.plan.steps):
+        put_program(files, host, _POD_PROGRAM, POD)
+    for name in _LIBRARIES:
+        files.take_library(name)
+    files.put(PLAN, json.dumps(plain(contents.plan)).encode())
+    for place, content in contents.files.items():
+        files.put(place, content, 0o755)  # some are programs
+    files.take_all(contents.taken)
+    if contents.modules is not None:
+        put_modules(files, host, contents.modules, contents.plan.modules)
+    target = host.path(path)
+    with errors_as(StoreError, f"{path} cannot be written"):
+        target.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        target.write_bytes(files.pack())

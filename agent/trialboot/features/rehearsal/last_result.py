@@ -1,0 +1,97 @@
+"""Reads what is known from the last rehearsal, and whether the next one is due."""
+
+from typing import Final
+
+from trialboot.config import read_config
+from trialboot.core.boot_set import Fingerprint
+from trialboot.core.candidate import Candidate
+from trialboot.core.dataclass import dataclass
+from trialboot.core.errors import ConfigError
+from trialboot.core.facts import Unknown
+from trialboot.core.nextboot.change import Change, ordered
+from trialboot.core.words import Said
+from trialboot.features.fleet.stored_state import read_answer
+from trialboot.features.load_test import object_store
+from trialboot.features.load_test.rules.result import Manifest
+from trialboot.features.rehearsal.rules.result import (
+    Rehearsal,
+    has_taken_all,
+    is_due,
+    rows_of,
+    sentence_of,
+)
+from trialboot.host.door import Host
+from trialboot.host.installed import find_program
+from trialboot.writers import store
+
+RECORD: Final = f"{store.STATE}/rehearsal.json"
+"""The result of the last rehearsal: a `Rehearsal`."""
+
+
+@dataclass(frozen=True, slots=True)
+class Rehearsed:
+    """The changes of the next boot, with what its rehearsal has shown."""
+
+    rows: tuple[Change, ...] | Unknown
+    sentence: str = ""
+    is_due: bool = False
+    taken_with: str = ""
+    """As in `Outlook`."""
+
+
+def read_rehearsed(
+    host: Host,
+    wanted: Fingerprint,
+    rows: tuple[Change, ...],
+    candidate: Candidate | None,
+    *,
+    runs: Fingerprint | None = None,
+) -> Rehearsed:
+    """Return the changes that `wanted` brings, with what its rehearsal has shown.
+
+    `candidate` is the same boot set as other nodes know it. If `wanted` is the running boot set
+    (`runs`), it needs no rehearsal, because the next boot changes only settings.
+    """
+    if wanted == runs:
+        return Rehearsed(rows)
+    known = read_rehearsal(host, wanted)
+    manifest = store.load(host, object_store.MANIFEST, Manifest)
+    programs = manifest.seen if isinstance(manifest, Manifest) else ""
+    due = can_rehearse(host) and is_due(known, programs, host.moment())
+    if known is None:
+        return Rehearsed(rows, is_due=due)
+    return Rehearsed(
+        rows=ordered((*rows, *rows_of(known, proven=_proven_by(host, candidate)))),
+        sentence=sentence_of(known),
+        is_due=due,
+        taken_with=known.programs if has_taken_all(known) else "",
+    )
+
+
+def read_rehearsal(host: Host, wanted: Fingerprint) -> Rehearsal | None:
+    """Return what a rehearsal of this boot set has shown; None without one."""
+    found = store.load(host, RECORD, Rehearsal)
+    return found if isinstance(found, Rehearsal) and found.fingerprint == wanted else None
+
+
+def can_rehearse(host: Host) -> bool:
+    """Return whether QEMU is installed, and the operator has not switched rehearsals off."""
+    try:
+        is_wanted = read_config(host).rehearsal.enabled
+    except ConfigError:
+        return False
+    return is_wanted and has_qemu(host)
+
+
+def has_qemu(host: Host) -> bool:
+    """Return whether the QEMU for this host's own architecture is installed."""
+    program = host.architecture.guest.qemu
+    return bool(program and find_program(host, program))
+
+
+def _proven_by(host: Host, candidate: Candidate | None) -> str:
+    """Return a node like this one that has proven the same change; empty if none is known."""
+    asked = read_answer(host)
+    entries = asked.entries if asked and candidate else ()
+    sound = (entry for entry in entries if entry.said is Said.SOUND)
+    return next((entry.node for entry in sound if entry.candidate == candidate), "")

@@ -1,0 +1,41 @@
+"""trialboot-guest.service: runs one virtual machine of a rehearsal, and nothing else."""
+
+from typing import Final
+
+from trialboot.core.errors import HostError
+from trialboot.features.rehearsal.rules.guest import FOLDER, Guest, qemu_command
+from trialboot.host import systemd
+from trialboot.host.door import Host
+from trialboot.writers import store
+
+_GUEST: Final = f"{FOLDER}/guest.json"
+"""The `Guest` that the service runs."""
+_UNIT: Final = "trialboot-guest.service"
+_GRACE: Final = 30.0
+_MAX_OUTPUT_BYTES: Final = 4096
+
+
+def work(host: Host) -> None:
+    """Run the guest that is stored. Raises `HostError` if QEMU does not start."""
+    guest = store.load(host, _GUEST, Guest)
+    if not isinstance(guest, Guest):
+        raise HostError(guest.why if guest else "there is no machine to run")
+    ran = host.run_check(
+        qemu_command(guest, FOLDER, host.architecture),
+        seconds=guest.seconds, most_bytes=_MAX_OUTPUT_BYTES, environment={},
+    )  # fmt: skip
+    if ran.code:
+        raise HostError(f"QEMU: {ran.output.decode(errors='replace').strip()}")
+
+
+def run_guest(host: Host, guest: Guest) -> None:
+    """Run a guest in the sandbox of its service; without systemd, in this process.
+
+    Its output is in its folder. A guest that was killed or did not start leaves no output. Raises
+    `StoreError`, and `HostError` if systemd refuses.
+    """
+    store.save(host, _GUEST, guest)
+    if systemd.is_systemd_here(host):
+        systemd.run_unit(host, _UNIT, guest.seconds + _GRACE)
+    else:
+        work(host)

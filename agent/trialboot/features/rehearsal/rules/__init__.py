@@ -1,0 +1,1 @@
+"""Decides what a rehearsal tests, and judges its result."""

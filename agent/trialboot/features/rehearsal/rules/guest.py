@@ -1,0 +1,152 @@
+"""Defines the small virtual machine of a rehearsal: what QEMU boots, and what it reports."""
+
+import json
+from collections.abc import Iterable
+from typing import Final
+
+from trialboot.core.architecture import X86_64, Architecture
+from trialboot.core.dataclass import dataclass
+from trialboot.core.facts import Unknown
+from trialboot.core.record import parse
+from trialboot.core.regex import regex
+from trialboot.features.load_test.rules.result import LoadTest
+from trialboot.features.rehearsal.rules.root_disk import CONTROLLERS
+
+MEMORY: Final = 768
+"""The guest's memory, in MiB. Pages that the guest does not touch cost the host nothing."""
+FOLDER: Final = "/var/lib/trialboot/rehearsal"
+"""Holds the guest's input and output files. It is deleted after each rehearsal."""
+PLAN: Final = "/plan.json"
+"""The path of the `Plan` in the guest."""
+
+# A panic ends QEMU at once (-no-reboot). Mitigations only cost time.
+_KERNEL_ARGUMENTS: Final = "loglevel=4 panic=-1 oops=panic mitigations=off"
+_EMULATED: Final = ("-accel", "tcg,tb-size=64,split-wx=on", "-cpu")
+"""With split-wx no memory is both writable and executable, which the service's sandbox forbids."""
+_NATIVE: Final = ("-accel", "kvm", "-cpu", "host")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Guest:
+    """One boot of the virtual machine."""
+
+    kernel: str
+    initrd: str
+    words: str = ""
+    """Kernel arguments, in addition to those that every guest gets."""
+    disk: str = ""
+    """The file that is its only disk; empty if it has none."""
+    driver: str = ""
+    """The guest's driver for that disk: a key of `CONTROLLERS`."""
+    native: bool = False
+    """Whether to use KVM instead of an emulated processor."""
+    seconds: float = 600.0
+    """The time limit. At idle priority, half a minute of work can take this long."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Step:
+    """A part of this node's network that is recreated in the guest."""
+
+    name: str
+    """As screens show it: `rules of ip6tables`."""
+    command: tuple[str, ...]
+    text: str = ""
+    """The command's standard input."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Needs:
+    """What this node's network needs from a kernel apart from the CNI's programs."""
+
+    modules: tuple[str, ...] = ()
+    """Loaded first, in this order."""
+    steps: tuple[Step, ...] = ()
+    programs: tuple[str, ...] = ()
+    """Programs and files of this host that the steps use."""
+    tree: str = ""
+    """The folder with the kernel's modules; empty if it needs none."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Plan:
+    """What the guest is to do."""
+
+    nonce: str
+    """Repeated in the report, so that an earlier guest's output is not mistaken for it."""
+    seconds: float
+    """The time limit for all objects together."""
+    modules: tuple[str, ...] = ()
+    steps: tuple[Step, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Done:
+    """How a step, or the loading of a module, ended."""
+
+    name: str
+    why: str = ""
+    """The command's error message; empty if it succeeded."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Report:
+    """The results of one guest."""
+
+    nonce: str
+    test: LoadTest
+    modules: tuple[Done, ...] = ()
+    steps: tuple[Done, ...] = ()
+
+
+def qemu_command(
+    guest: Guest, folder: str, architecture: Architecture = X86_64
+) -> tuple[str, ...]:
+    """Return the command that runs a guest; its messages and its result go to files in `folder`.
+
+    The first serial port has the kernel's messages, the second one the result.
+    """
+    machine = architecture.guest
+    processor = _NATIVE if guest.native else (*_EMULATED, machine.emulated)
+    words = f"console={machine.console} {_KERNEL_ARGUMENTS} {machine.words}".rstrip()
+    disk = (
+        *("-drive", f"file={guest.disk},format=raw,if=none,id=root,cache=unsafe"),
+        *(word for device in CONTROLLERS.get(guest.driver, ()) for word in ("-device", device)),
+    )
+    return (
+        machine.qemu, "-machine", machine.kind, *processor, "-smp", "1", "-m", str(MEMORY),
+        "-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
+        "-chardev", f"file,id=console,path={folder}/console", "-serial", "chardev:console",
+        "-chardev", f"file,id=result,path={folder}/result", *machine.second_port,
+        *((*machine.disk_controller, *disk) if guest.disk else ()),
+        "-kernel", guest.kernel, "-initrd", guest.initrd,
+        "-append", f"{words} {guest.words}".rstrip(),
+    )  # fmt: skip
+
+
+def parse_report(text: str, nonce: str) -> Report | Unknown:
+    """Parse what a guest wrote. Without its last line the guest did not finish."""
+    line = text.rpartition("\n")[0].rpartition("\n")[2]
+    try:
+        report = parse(Report, json.loads(line))
+    except (ValueError, RecursionError):
+        return Unknown("it did not finish")
+    return report if report.nonce == nonce else Unknown("its result is from another machine")
+
+
+_MAX_LINE_LENGTH: Final = 300
+_FAILURE_MESSAGES: Final = ("Kernel panic", "Initramfs unpacking failed", "Out of memory")
+_TIME: Final = regex(r"(?m)^(?:\[[^]]*\])+ ")
+"""A line begins with `[ 1.234567] `; some kernels add the caller after that: `[ T1]`."""
+
+
+def last_words(console: str) -> str:
+    """Return the console line that explains why a guest failed, or otherwise the last line."""
+    lines = [line for line in _TIME.sub("", console).splitlines() if line.strip()]
+    explaining = (line for line in lines if any(words in line for words in _FAILURE_MESSAGES))
+    return next(explaining, "".join(lines[-1:]))[:_MAX_LINE_LENGTH]
+
+
+def failed(done: Iterable[Done]) -> dict[str, str]:
+    """Map the name of each failed step or module to its error message."""
+    return {each.name: each.why for each in done if each.why}

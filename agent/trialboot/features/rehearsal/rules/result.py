@@ -1,0 +1,264 @@
+"""Judges a rehearsal: what the next kernel refuses although the running one accepts it.
+
+A kernel that passes everything is booted once. If it refuses something, it is booted again, and so
+is the running kernel, in the same virtual machine. Anything that both kernels refuse is not a
+loss.
+"""
+
+import re
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import replace
+from typing import ClassVar, Final
+
+from trialboot.core.boot_set import Fingerprint
+from trialboot.core.dataclass import dataclass
+from trialboot.core.facts import Unknown
+from trialboot.core.nextboot.change import Change, Kind, change
+from trialboot.core.nextboot.sentence import counted, listed
+from trialboot.core.regex import regex
+from trialboot.core.timestamp import Timestamp, seconds_since
+from trialboot.core.words import Risk
+from trialboot.features.load_test.rules.result import Accepted, Manifest, refusals, untried_words
+from trialboot.features.rehearsal.rules.guest import Report, failed
+
+_NOT_PROVEN: Final = "refused, but not twice, or by the running kernel, too"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LostProgram:
+    """A program of the CNI that the next kernel refuses and the running one accepts."""
+
+    STORED_AS: ClassVar[str] = "Refused"
+
+    name: str
+    program: str
+    why: str
+    """The error, and the verifier's last line."""
+    shipped: bool
+    """It comes from the CNI's image. If not, the CNI compiles it on this node, for each kernel."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Lost:
+    """Another feature of this node's network that only the running kernel supports."""
+
+    name: str
+    why: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Rehearsal:
+    """The stored result of a rehearsal."""
+
+    fingerprint: Fingerprint
+    """The boot set whose kernel was tried."""
+    release: str
+    programs: str
+    """`Manifest.seen` of the CNI's programs that it was tried with."""
+    at: Timestamp
+    taken: int = 0
+    """The number of CNI objects that loaded completely."""
+    untried: str = ""
+    """Which objects could not be tried, and why."""
+    steps: int = 0
+    """The number of steps that succeeded."""
+    unmade: tuple[str, ...] = ()
+    """The steps and modules that failed, but not twice, or under the running kernel too."""
+    refused: tuple[LostProgram, ...] = ()
+    lost: tuple[Lost, ...] = ()
+    initrd: str = ""
+    """Why the boot set's own initrd cannot work, as its kernel reports it."""
+    finds_root: bool = False
+    """The initrd found a root like this host's, and started a program there."""
+    unknown: str = ""
+    """Why the kernel gave no answer; empty if it did."""
+    seconds: float = 0.0
+
+
+def is_clean(manifest: Manifest | None, report: Report) -> bool:
+    """Return whether a kernel passed everything, in which case no other guest is needed."""
+    refused = [each for each in refusals(manifest, report.test) if not each.doubt]
+    return not (refused or failed(report.modules) or failed(report.steps))
+
+
+_NOT_NEEDED: Final = Unknown("not needed")
+
+
+def shown_by(
+    found: Rehearsal,
+    manifest: Manifest | None,
+    first: Report,
+    again: Report | Unknown = _NOT_NEEDED,
+    control: Report | Unknown = _NOT_NEEDED,
+) -> Rehearsal:
+    """Return the rehearsal with the results of its guests.
+
+    `again` is from the same kernel, `control` from the running one. Both run only after a refusal.
+    """
+    found = replace(
+        found,
+        taken=sum(isinstance(each.result, Accepted) for each in first.test.objects),
+        untried=_untried(manifest, first),
+        steps=sum(not done.why for done in first.steps),
+    )
+    if is_clean(manifest, first):
+        return found
+    if isinstance(again, Unknown) or isinstance(control, Unknown):
+        doubts = [report.why for report in (again, control) if isinstance(report, Unknown)]
+        return replace(found, unknown=f"it refuses something, and {'; '.join(doubts)}")
+    refused = tuple(_refused_twice(manifest, first, again, control))
+    lost = tuple(_lost(first, again, control))
+    unmade = failed([*first.modules, *first.steps]).keys() - {each.name for each in lost}
+    return replace(
+        found,
+        refused=refused,
+        lost=lost,
+        untried=_untried(manifest, first, {each.name for each in refused}),
+        unmade=tuple(sorted(unmade)),
+    )
+
+
+def _untried(manifest: Manifest | None, report: Report, proven: Collection[str] = ()) -> str:
+    """Return which objects are neither accepted nor certainly refused, and why.
+
+    `proven` names those whose refusal is proven.
+    """
+    doubts = {
+        each.digest: Unknown(each.doubt or _NOT_PROVEN)
+        for each in refusals(manifest, report.test)
+        if each.name not in proven
+    }
+    tried = report.test.objects
+    return untried_words([(each.name, doubts.get(each.digest, each.result)) for each in tried])
+
+
+def _refused_twice(
+    manifest: Manifest | None, first: Report, again: Report, control: Report
+) -> Iterator[LostProgram]:
+    """Yield the programs that a kernel refuses in both guests and the running one accepts."""
+    accepted = {each.digest for each in control.test.objects if isinstance(each.result, Accepted)}
+    twice = {(each.digest, each.program) for each in refusals(manifest, again.test)}
+    shipped = {kept.digest for kept in manifest.objects if kept.shipped} if manifest else set()
+    for each in refusals(manifest, first.test):
+        if not each.doubt and (each.digest, each.program) in twice and each.digest in accepted:
+            yield LostProgram(
+                name=each.name,
+                program=each.program,
+                why=f"{each.error}: {each.log.rpartition(' / ')[2]}",
+                shipped=each.digest in shipped,
+            )
+
+
+def _lost(first: Report, again: Report, control: Report) -> Iterator[Lost]:
+    """Yield the modules and steps that fail in both guests but not under the running kernel."""
+    parts = (
+        (first.modules, again.modules, control.modules),
+        (first.steps, again.steps, control.steps),
+    )
+    for once, twice, then in parts:
+        for name, why in failed(once).items():
+            if name in failed(twice) and name not in failed(then):
+                yield Lost(name=name, why=why)
+
+
+# --- what it means for the next boot ------------------------------------------------------------
+
+
+def rows_of(rehearsal: Rehearsal, *, proven: str = "") -> tuple[Change, ...]:
+    """Return what a rehearsal adds to the changes of the next boot.
+
+    `proven` names a node like this one whose network works with the same boot set. In that case
+    the programs that the CNI compiles locally must have compiled differently there.
+    """
+    rows = [_row(Kind.REHEARSAL_INITRD, "initrd", rehearsal.initrd)] if rehearsal.initrd else []
+    for each in rehearsal.refused:
+        kind, why = Kind.REHEARSAL_REFUSED, each.why
+        if not each.shipped:
+            kind = Kind.REHEARSAL_LOST if proven else Kind.REHEARSAL_REFUSED_HERE
+            why += f"; but {proven} keeps its network with this boot set" if proven else ""
+        rows.append(_row(kind, f"program {each.program} of {each.name}", why))
+    rows += [_row(Kind.REHEARSAL_LOST, each.name, each.why) for each in rehearsal.lost]
+    return tuple(rows)
+
+
+def _row(kind: Kind, subject: str, why: str) -> Change:
+    risk = Risk.CAUTION if kind is Kind.REHEARSAL_LOST else Risk.DANGER
+    return change(kind, subject, "works", "refused", risk, why)
+
+
+def sentence_of(rehearsal: Rehearsal) -> str:
+    """Return a sentence with the result of a rehearsal, or with why it has none."""
+    if rehearsal.unknown:
+        return f"Not rehearsed: {rehearsal.unknown}."
+    parts = [
+        f"{counted(rehearsal.taken, 'object')} of the CNI" if rehearsal.taken else "",
+        f"{counted(rehearsal.steps, 'other thing')} that its network needs"
+        if rehearsal.steps
+        else "",
+    ]
+    refused = len(rehearsal.refused) + len(rehearsal.lost) + bool(rehearsal.initrd)
+    end = f", and refuses {counted(refused, 'thing')}" if refused else ""
+    takes = " and ".join(filter(None, parts)) or "nothing that could be tried"
+    root = "finds its root and " if rehearsal.finds_root else ""
+    more = f" {rehearsal.untried}." if rehearsal.untried else ""
+    if names := rehearsal.unmade:
+        more += f" {counted(len(names), 'other thing')} could not be tried: {listed(names)}."
+    return f"Rehearsed: {rehearsal.release} {root}takes {takes}{end}.{more}"
+
+
+# --- when it is due -----------------------------------------------------------------------------
+
+_RETRY_SECONDS: Final = 3600.0
+"""Seconds after which a kernel that gave no answer is asked again."""
+
+
+def is_due(known: Rehearsal | None, programs: str, now: Timestamp) -> bool:
+    """Return whether a rehearsal is due; `known` is the last one of the same boot set."""
+    if known is None or known.programs != programs:
+        return True
+    age = seconds_since(known.at, now)  # below 0: the clock was ahead then
+    return bool(known.unknown) and not 0 <= age < _RETRY_SECONDS
+
+
+_MIN_MEMORY: Final = 2048
+"""The memory that must be available, in MiB: the kubelet evicts pods when it runs low."""
+_MIN_FREE_BYTES: Final = 1 << 30
+"""The disk space that must be free: a guest uses some hundred MiB, and others write there too."""
+_MAX_PRESSURE: Final = 10.0
+"""The pressure limit: the percentage of the last minute in which some task was stalled."""
+
+_AVAILABLE: Final = regex(r"^MemAvailable: +(\d+) kB$", re.MULTILINE)
+_SOME: Final = regex(r"^some .*avg60=(\d+\.\d+)", re.MULTILINE)
+
+
+def why_wait(meminfo: str, pressure: Mapping[str, str], room: int) -> str:
+    """Return why a rehearsal has to wait; empty if it can begin.
+
+    `pressure` has the contents of /proc/pressure by name; it is empty if the kernel has none.
+    `room` is the free space for the guest's files, in bytes.
+    """
+    available = _AVAILABLE.search(meminfo)
+    if not available or int(available[1]) >> 10 < _MIN_MEMORY:
+        return f"less than {_MIN_MEMORY >> 10} GiB of memory are available"
+    if room < _MIN_FREE_BYTES:
+        return "less than 1 GiB of the disk is free"
+    for name, text in pressure.items():
+        some = _SOME.search(text)
+        if some and float(some[1]) > _MAX_PRESSURE:
+            return f"programs wait for {name} ({some[1]} % of the last minute)"
+    return ""
+
+
+def remembered(known: Rehearsal | None, found: Rehearsal) -> Rehearsal:
+    """Return the result to store: a refusal is kept until a later rehearsal gives an answer."""
+    if known is None or known.fingerprint != found.fingerprint or not found.unknown:
+        return found
+    if not (known.refused or known.initrd):
+        return found
+    return replace(known, programs=found.programs, at=found.at, unknown=found.unknown)
+
+
+def has_taken_all(rehearsal: Rehearsal) -> bool:
+    """Return whether a kernel accepted all programs of the CNI, and can use its initrd."""
+    doubts = rehearsal.refused or rehearsal.initrd or rehearsal.unknown or rehearsal.untried
+    return bool(rehearsal.programs and rehearsal.taken and not doubts)

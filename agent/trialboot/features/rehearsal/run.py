@@ -1,0 +1,135 @@
+"""Rehearses the next boot: tests its kernel in a small virtual machine for this node's needs."""
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.errors import HostError
+from trialboot.core.facts import Unknown
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.values import Choice
+from trialboot.features.load_test import object_store
+from trialboot.features.load_test.rules.result import Manifest
+from trialboot.features.rehearsal.guest.root_disk import MAKER
+from trialboot.features.rehearsal.rules.guest import FOLDER, Needs
+from trialboot.features.rehearsal.rules.initrd_check import InitrdTest
+from trialboot.features.rehearsal.rules.result import Rehearsal, is_clean, shown_by, why_wait
+from trialboot.features.rehearsal.rules.root_disk import RootDisk, root_disk
+from trialboot.features.rehearsal.virtual_machines import Machines, Run, read_entry_files
+from trialboot.host.door import Host
+from trialboot.host.files import errors_as
+from trialboot.host.installed import find_program
+from trialboot.host.mounts import mount_of, udev_words
+from trialboot.host.raid import members_below
+from trialboot.loaders.menu_files import read_menu
+from trialboot.writers import store
+from trialboot.writers.vault.layout import remove_folder
+from trialboot.writers.vault.room import free_at
+
+
+def rehearse(
+    host: Host, outlook: Outlook, run: Run, read_needs: Callable[[str], Needs]
+) -> Rehearsal | None:
+    """Rehearse the kernel of the next boot; return None if the next boot changes nothing.
+
+    Raises `TrialbootError` if it is not known what boots, or if the guest cannot be built.
+    """
+    wanted, running = outlook.wanted, outlook.running
+    if isinstance(wanted, Unknown):
+        raise HostError(f"what the next boot loads is not known: {wanted.why}")
+    if isinstance(running, Choice) and running.boot_set.fingerprint == wanted.boot_set.fingerprint:
+        return None
+    began = host.monotonic()
+    manifest = store.load(host, object_store.MANIFEST, Manifest)
+    kept = manifest if isinstance(manifest, Manifest) else None
+    found = Rehearsal(
+        fingerprint=wanted.boot_set.fingerprint,
+        release=wanted.boot_set.release,
+        programs=kept.seen if kept else "",
+        at=host.moment(),
+    )
+    places = {name: f"/proc/pressure/{name}" for name in ("memory", "io")}
+    pressure = {name: host.read_text(path) for name, path in places.items() if host.exists(path)}
+    if why := why_wait(host.read_text("/proc/meminfo"), pressure, free_at(host, FOLDER)):
+        return replace(found, unknown=why)
+    with _folder(host):
+        found = _ask(host, Machines(host, run, kept, read_needs), kept, found, wanted, running)
+    return replace(found, seconds=round(host.monotonic() - began, 1))
+
+
+@contextmanager
+def _folder(host: Host) -> Iterator[None]:
+    """Create an empty folder, and delete it afterwards: it may hold 100 MiB."""
+    folder = host.path(FOLDER)
+    with errors_as(HostError):
+        remove_folder(folder)
+        folder.mkdir(mode=0o700, parents=True)
+        try:
+            yield
+        finally:
+            remove_folder(folder)
+
+
+def _ask(  # noqa: PLR0917  each has a type of its own
+    host: Host,
+    machines: Machines,
+    manifest: Manifest | None,
+    found: Rehearsal,
+    wanted: Choice,
+    running: Choice | Unknown,
+) -> Rehearsal:
+    """Boot the next kernel; if it refuses something, boot the running one, then the next again."""
+    menu = read_menu(host)
+    following = read_entry_files(host, menu, wanted)
+    root = read_root_disk(host, wanted.boot_set.command_line)
+    test = machines.try_initrd(following, root)
+    if test.why_unusable:
+        # The initrd is at fault only if it fails twice and the running one works: some healthy
+        # Ubuntu initrds make the kernel complain, and boot anyway.
+        control = machines.try_initrd(read_entry_files(host, menu, running), root)
+        test = machines.try_initrd(following, root) if control.works else InitrdTest()
+    found = replace(found, initrd=test.why_unusable, finds_root=test.finds_root)
+    first = machines.ask(following)
+    if isinstance(first, Unknown):
+        return replace(found, unknown=first.why)
+    if is_clean(manifest, first):
+        return shown_by(found, manifest, first)
+    # Only what the running kernel accepts in the same virtual machine can be lost.
+    baseline = machines.ask(read_entry_files(host, menu, running))
+    return shown_by(found, manifest, first, machines.ask(following), baseline)
+
+
+# --- the root disk ------------------------------------------------------------------------------
+
+_NVME: Final = "nvme"
+"""A multipath NVMe disk has no controller above it in sysfs, so it is recognized by its name."""
+_ABOVE: Final = frozenset({"sd"})
+"""Generic disk drivers that sit above every SCSI and SATA controller."""
+
+
+def read_root_disk(host: Host, command_line: str) -> RootDisk | Unknown:
+    """Return the disk on which a boot with this command line can be rehearsed."""
+    if not find_program(host, MAKER):
+        return Unknown(f"{MAKER} is not installed")
+    mount = mount_of(host, "/")
+    if isinstance(mount, Unknown):
+        return mount
+    udev = udev_words(host, mount.device)
+    if isinstance(udev, Unknown):
+        return udev
+    members = [member.number for member in members_below(host, mount.device)]
+    drivers = (_driver_of(host, number) for number in members or [mount.device])
+    return root_disk(command_line, udev, frozenset(drivers))
+
+
+def _driver_of(host: Host, number: str) -> str:
+    """Return the driver of the controller of a disk or partition; empty if it is not known."""
+    device = host.path(f"/sys/dev/block/{number}").resolve()
+    for folder in (device, *device.parents):
+        if folder.name.startswith(_NVME):
+            return _NVME
+        link = folder / "driver"
+        if link.is_symlink() and link.readlink().name not in _ABOVE:
+            return link.readlink().name
+    return ""

@@ -1,0 +1,184 @@
+"""Runs the virtual machines of a rehearsal, and reads their output."""
+
+import secrets
+from collections.abc import Callable
+from dataclasses import replace
+from typing import Final, TypeAlias
+
+from trialboot.core.dataclass import dataclass
+from trialboot.core.errors import HostError
+from trialboot.core.facts import Unknown
+from trialboot.core.loaders.menu import Menu
+from trialboot.core.trial.values import Choice
+from trialboot.features.load_test import object_store
+from trialboot.features.load_test.rules.result import Manifest
+from trialboot.features.rehearsal.guest.image import Contents, write_image
+from trialboot.features.rehearsal.guest.modules import GuestModules
+from trialboot.features.rehearsal.guest.root_disk import write_root_disk
+from trialboot.features.rehearsal.rules.guest import (
+    FOLDER,
+    Guest,
+    Needs,
+    Plan,
+    Report,
+    last_words,
+    parse_report,
+)
+from trialboot.features.rehearsal.rules.initrd_check import (
+    NO_PROGRAM,
+    InitrdTest,
+    read_initrd_test,
+    words_for,
+)
+from trialboot.features.rehearsal.rules.root_disk import RootDisk
+from trialboot.host.door import Host
+from trialboot.host.files import errors_as
+from trialboot.host.trees import copy_part
+from trialboot.nextboot.detail import files_of
+from trialboot.nextboot.snapshot import try_read
+from trialboot.writers import store
+
+Run: TypeAlias = Callable[[Guest], None]
+"""Runs a guest until it exits, with its output in `FOLDER`. Raises `HostError`."""
+
+_IMAGE: Final = f"{FOLDER}/guest.cpio"
+_INITRD: Final = f"{FOLDER}/initrd"
+_KVM: Final = "/dev/kvm"
+_NO_KVM: Final = f"{store.RUN}/no-kvm"
+"""Exists if, in this boot, a KVM guest has failed even to start its kernel."""
+_TRIES: Final = 3
+_OBJECT_SECONDS: Final = 120.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class EntryFiles:
+    """The kernel of an entry, and its initrds in the order of loading."""
+
+    release: str
+    kernel: str
+    initrds: tuple[str, ...] = ()
+
+
+def read_entry_files(
+    host: Host, menu: Menu | Unknown, choice: Choice | Unknown
+) -> EntryFiles | Unknown:
+    """Return the files of a menu entry. Those of a unified image are unpacked into `FOLDER`.
+
+    Raises `HostError`.
+    """
+    if isinstance(choice, Unknown):
+        return choice
+    if isinstance(menu, Unknown):
+        return menu
+    entry = next((each for each in menu.entries if each.id == choice.entry), None)
+    if entry is None:
+        return Unknown(f"the boot menu has no entry «{choice.entry}»")
+    files = try_read(lambda: files_of(host, entry))
+    if isinstance(files, Unknown):
+        return files
+    if len(files) <= len(entry.initrds):
+        return Unknown(f"an initrd of «{entry.id}» is missing: GRUB would load none")
+    if entry.image is not None:
+        image, place = host.path(files[0]), "".join(c if c.isalnum() else "-" for c in entry.id)
+        files = [f"{FOLDER}/{name}-of-{place}" for name in entry.image.files]
+        with errors_as(HostError):
+            for file, part in zip(files, entry.image.files.values(), strict=True):
+                copy_part(image, part, host.path(file))
+    return EntryFiles(release=choice.boot_set.release, kernel=files[0], initrds=tuple(files[1:]))
+
+
+class Machines:
+    """The guests of one rehearsal. Each is built from files of this host."""
+
+    def __init__(
+        self, host: Host, run: Run, manifest: Manifest | None, read_needs: Callable[[str], Needs]
+    ) -> None:
+        self._host = host
+        self._run = run
+        self._kept = _kept_files(host, manifest) if manifest else {}
+        self._read_needs = read_needs
+
+    def ask(self, files: EntryFiles | Unknown) -> Report | Unknown:
+        """Boot a kernel with our initramfs, and return its report. Raises `TrialbootError`."""
+        if isinstance(files, Unknown):
+            return files
+        needs = self._read_needs(files.release)
+        plan = Plan(
+            nonce=secrets.token_hex(8),
+            seconds=_OBJECT_SECONDS,
+            modules=needs.modules,
+            steps=needs.steps,
+        )
+        tree = GuestModules(release=files.release, folder=needs.tree) if needs.tree else None
+        write_image(
+            self._host,
+            _IMAGE,
+            Contents(plan=plan, files=self._kept, taken=needs.programs, modules=tree),
+        )
+        why = ""
+        guest = Guest(kernel=files.kernel, initrd=_IMAGE)
+        for _ in range(_TRIES):
+            began = self._host.monotonic()
+            self._start(guest)
+            report = parse_report(self._read("result"), plan.nonce)
+            if isinstance(report, Report):
+                return report
+            if self._host.monotonic() - began >= guest.seconds:
+                return Unknown(f"this host had no time for {files.release} in a virtual machine")
+            why = f"{report.why}: {last_words(self._read('console')) or 'no console output'}"
+        return Unknown(f"{files.release} in the virtual machine: {why}")
+
+    def try_initrd(self, files: EntryFiles | Unknown, root: RootDisk | Unknown) -> InitrdTest:
+        """Boot a kernel with its own initrd, which is to find this root.
+
+        Without a root it is only unpacked. Raises `TrialbootError`.
+        """
+        if isinstance(files, Unknown) or not files.initrds:
+            return InitrdTest()
+        path = files.initrds[0] if len(files.initrds) == 1 else self._joined(files.initrds)
+        guest = Guest(kernel=files.kernel, initrd=path, words=NO_PROGRAM)
+        if isinstance(root, RootDisk):
+            disk = write_root_disk(self._host, FOLDER, root)
+            guest = replace(guest, words=words_for(root), disk=disk, driver=root.driver)
+        self._start(guest)
+        return read_initrd_test(self._read("console"))
+
+    def _joined(self, initrds: tuple[str, ...]) -> str:
+        """Write several initrds into one file, as a boot loader does in memory."""
+        with errors_as(HostError), self._host.path(_INITRD).open("wb") as whole:
+            for path in initrds:
+                whole.write(bytes(-whole.tell() % 4))  # the kernel finds only an aligned archive
+                whole.write(self._host.path(path).read_bytes())
+        return _INITRD
+
+    def _start(self, guest: Guest) -> None:
+        """Run a guest with KVM if that works here, otherwise on an emulated processor."""
+        if self._host.exists(_KVM) and not self._host.exists(_NO_KVM):
+            self._run_fresh(replace(guest, native=True, seconds=guest.seconds / 4))
+            if self._read("console").strip():
+                return
+            # /dev/kvm can exist on a host that cannot run a guest.
+            self._host.path(_NO_KVM).touch()
+        self._run_fresh(guest)
+
+    def _run_fresh(self, guest: Guest) -> None:
+        for name in ("console", "result"):
+            self._host.path(f"{FOLDER}/{name}").unlink(missing_ok=True)
+        self._run(guest)
+
+    def _read(self, name: str) -> str:
+        """Return what the guest wrote to one of its ports."""
+        try:
+            return self._host.read_text(f"{FOLDER}/{name}")
+        except HostError:
+            return ""
+
+
+def _kept_files(host: Host, manifest: Manifest) -> dict[str, bytes]:
+    """Return the kept objects, and their manifest as if another kernel had loaded them."""
+    files = {object_store.MANIFEST: store.as_record(replace(manifest, release="", version=""))}
+    for kept in manifest.objects:
+        content = object_store.recall(host, kept.digest)
+        if isinstance(content, bytes):
+            files[f"{object_store.FOLDER}/{kept.digest}"] = content
+    return files

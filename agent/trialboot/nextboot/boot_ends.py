@@ -1,0 +1,49 @@
+"""Records how the last boots ended, once in each boot.
+
+trialboot-take.service writes `BOOT.up` when a boot starts, and renames it to `BOOT.down` at its
+shutdown. The file holds the kernel's release.
+"""
+
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from trialboot.core.facts import BootId
+from trialboot.core.trial.boot_end import EndedBoot, Evidence, with_evidence
+from trialboot.core.trial.values import Trial
+from trialboot.host.door import Host
+from trialboot.readers.crashes import read_dumps, was_reset_by_watchdog
+from trialboot.writers import store
+
+UPTIMES: Final = f"{store.STATE}/uptimes"
+
+
+def record_ends(host: Host, trial: Trial) -> None:
+    """Add the boots before this one to the record, unless that was done. Raises `StoreError`."""
+    boot, before = host.boot_id(), store.load_ends(host)
+    if before and before.boot == boot:
+        return
+    files = [path for path in host.path(UPTIMES).glob("*") if path.stem != boot]
+    found = Evidence(
+        boots=_ended_boots(files),
+        dumps=read_dumps(host),
+        by_watchdog=was_reset_by_watchdog(host),
+        after_drill=trial.drill is not None and trial.drill.entry is not None,
+    )
+    store.save(host, store.ENDS, with_evidence(before, found, boot, host.moment()))
+    for path in files:
+        store.remove(host, f"{UPTIMES}/{path.name}")
+
+
+def _ended_boots(files: list[Path]) -> tuple[EndedBoot, ...]:
+    """Return the boots, the oldest first. After a restart of the unit its newer file counts."""
+    found = []
+    for path in files:
+        with suppress(OSError):
+            release = path.read_text(encoding="utf-8", errors="replace").strip()
+            found.append((path.stat().st_mtime, path.stem, release, path.suffix == ".down"))
+    boots = {
+        boot: EndedBoot(boot=BootId(boot), release=release, shut_down=shut_down)
+        for _, boot, release, shut_down in sorted(found)
+    }
+    return tuple(boots.values())

@@ -1,0 +1,29 @@
+"""Keeps the record of the modules that this node's work has used in the last days."""
+
+from contextlib import suppress
+from typing import Final
+
+from trialboot.core.errors import StoreError
+from trialboot.core.facts import Unknown
+from trialboot.core.nextboot.snapshot import Snapshot
+from trialboot.core.nextboot.used_modules import UsedModule, updated
+from trialboot.host.door import Host
+from trialboot.writers import store
+
+_PATH: Final = f"{store.STATE}/used-modules.json"
+
+
+def read_used_modules(host: Host, taken: Snapshot, *, remember: bool) -> tuple[str, ...]:
+    """Return the modules that are or lately were in use, and store them if `remember` is set.
+
+    Data that cannot be read causes no objection, so a damaged record is started again.
+    """
+    stored = store.load(host, _PATH, tuple[UsedModule, ...])
+    loaded = () if isinstance(taken.modules, Unknown) else taken.modules
+    used = updated(stored if isinstance(stored, tuple) else (), loaded, host.now().date())
+    if remember and used != (stored or ()):
+        with suppress(StoreError):  # on a full disk the modules in use now still count
+            if isinstance(stored, Unknown):
+                store.set_aside(host, _PATH)
+            store.save(host, _PATH, used)
+    return tuple(one.name for one in used)

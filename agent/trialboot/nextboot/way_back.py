@@ -1,0 +1,112 @@
+"""Checks whether a reboot of this machine starts an intact known-good.
+
+A bad kernel may lack the module for the file system that holds the boot loader's files. In that
+case, what the previous shutdown read from them is used: see `core.trial.marks`.
+"""
+
+from typing import Final
+
+from trialboot.core.boot_set import BootSet, Fingerprint
+from trialboot.core.errors import VaultError
+from trialboot.core.facts import Unknown
+from trialboot.core.loaders.menu import Menu, without_once
+from trialboot.core.trial import marks
+from trialboot.core.trial.standstill import why_not_known_good
+from trialboot.core.trial.values import Trial
+from trialboot.host.door import Host
+from trialboot.host.hashes import cached_sha256
+from trialboot.host.mounts import Mount, mount_of
+from trialboot.loaders import own_entry
+from trialboot.loaders.boot_files import names_in
+from trialboot.loaders.choice import read_loader
+from trialboot.loaders.menu_files import boot_sets, menu_place
+from trialboot.loaders.systemd_boot_files import why_not_by_variables
+from trialboot.nextboot.boot_marks import FORETOLD, marked_boots, read_foretold
+from trialboot.nextboot.snapshot import known, try_read
+from trialboot.readers.efi import read_boot_next
+from trialboot.writers import hash_cache, store
+from trialboot.writers.vault import boot_sets as vault
+from trialboot.writers.vault import parts
+
+_AUTOMOUNT: Final = "autofs"
+
+
+def read_loader_menu(host: Host) -> Menu | Unknown:
+    """Return the menu, if trialboot writes its boot loader."""
+    found = read_loader(host)
+    return found if isinstance(found, Unknown) else found[1]
+
+
+def why_not_whole(host: Host, trial: Trial | Unknown | None) -> str:
+    """Return what is wrong with the known-good, or an empty string. Compares its files by hash."""
+    if not isinstance(trial, Trial) or trial.known_good is None:
+        return "there is no known-good"
+    try:
+        vault.verify(host, trial.known_good.fingerprint)
+    except VaultError as error:
+        return f"the known-good is not whole: {error}"
+    return ""
+
+
+# --- at a shutdown --------------------------------------------------------------------------
+
+
+def boot_partitions(host: Host) -> tuple[str, ...]:
+    """Return where menu and kept boot sets are mounted, unless that is the root file system."""
+    mounts = [mount_of(host, path) for path in (boot_sets(host), menu_place(host))]
+    places = dict.fromkeys(mount.place for mount in mounts if isinstance(mount, Mount))
+    return tuple(place for place in places if place != "/")
+
+
+def find_behind(host: Host, menu: Menu, good: BootSet | None) -> Fingerprint | None:
+    """Return the known-good if it boots after the one-shot, intact and unchanged."""
+    if good is None or not menu.once:
+        return None
+    return good.fingerprint if try_read(lambda: _leads_to(host, menu, good)) is True else None
+
+
+def _leads_to(host: Host, menu: Menu, good: BootSet) -> bool:
+    """Return whether the default boots a kept boot set. Cached hashes are trusted."""
+    files, cache = known(parts.boot_parts(host, good.fingerprint)), hash_cache.load(host)
+    if any(cached_sha256(host.path(path), cache) != sha256 for path, sha256 in files):
+        return False
+    try:
+        kept = parts.boot_files(host, good.fingerprint)
+    except VaultError:
+        return False
+    edits = own_entry.edits_in_menu(host, menu, kept)
+    return not (edits or why_not_known_good(without_once(menu), "", good))
+
+
+# --- in the boot after it -------------------------------------------------------------------
+
+
+def lost_partition(host: Host) -> str:
+    """Return which boot partition was mounted at the last shutdown and is not now; or empty."""
+    foretold = store.load(host, FORETOLD, marks.Foretold)
+    places = foretold.partitions if isinstance(foretold, marks.Foretold) else ()
+    return next((place for place in places if _is_lost(host, place)), "")
+
+
+def _is_lost(host: Host, place: str) -> bool:
+    names_in(host, place, "")  # an automount mounts it now, if it can
+    mount = mount_of(host, place)
+    if isinstance(mount, Unknown):
+        return False
+    return mount.place != place or mount.file_system == _AUTOMOUNT
+
+
+def why_not_back(host: Host, good: BootSet | None) -> str:
+    """Return why a reboot may not start the known-good, without reading the boot loader's files.
+
+    Empty if the last shutdown confirmed that it does. The firmware's variables are read now.
+    """
+    boot, next_by_firmware = host.boot_id(), read_boot_next(host)
+    if isinstance(next_by_firmware, Unknown):
+        return next_by_firmware.why
+    if next_by_firmware:
+        return f"{next_by_firmware} is to be booted once"
+    foretold = read_foretold(host, boot)
+    return marks.why_not_back(foretold, good, boot, marked_boots(host)) or why_not_by_variables(
+        host
+    )

@@ -1,0 +1,196 @@
+"""Reads what the firmware starts before the kernel: shim and GRUB on the ESP, or GRUB on disks."""
+
+import errno
+import hashlib
+from collections.abc import Callable
+from typing import BinaryIO, Final
+
+from trialboot.core.facts import Unknown
+from trialboot.core.formats import pe, sbat
+from trialboot.core.loaders import grub_image
+from trialboot.core.loaders.grub_image import SECTOR
+from trialboot.core.nextboot.boot_programs import BootProgram, BootPrograms, GrubModules
+from trialboot.host import efi_variables
+from trialboot.host.door import Host
+from trialboot.host.hashes import Cache, cached_sha256
+from trialboot.host.mounts import device_path, disks_below, mount_of
+from trialboot.host.sectors import read_written_sectors
+from trialboot.loaders.actual_menu import read_disk_image
+from trialboot.loaders.esps import esp_of, read_esps, read_image
+from trialboot.loaders.firmware_entries import read_order, read_started
+
+_SHIM: Final = "605dab50-e046-4300-abb6-3dd810dd8b23"
+"""Vendor of shim's variables (SHIM_LOCK_GUID)."""
+_MONOLITHIC_BYTES: Final = 1 << 20
+"""Only a GRUB with all its modules built in reaches this size, in bytes."""
+_FOLDERS: Final = ("/boot/grub", "/boot/grub2")
+_MAX_IMAGE: Final = 4 << 20
+"""The maximum size of an image, in bytes; with all its modules GRUB has about three MiB."""
+_FIRST_MODULE: Final = "normal.mod"
+"""The module that GRUB loads first; it provides the menu."""
+_NOT_STARTED: Final = frozenset({errno.ENOENT, errno.ENXIO, errno.ENOMEDIUM, errno.EIO})
+"""Errors of a removed or failed disk, which the firmware cannot boot from either."""
+_MAX_SECTION: Final = 16 << 10
+"""The maximum size of a text section or of the string table, in bytes."""
+
+
+def read_esp_programs(host: Host, cache: Cache) -> BootPrograms | Unknown:
+    """Return the shim and GRUB that the firmware started, and whether it verifies them.
+
+    No programs are returned if no ESP is mounted, because nothing writes to it then, or if
+    something other than GRUB was started.
+    """
+    try:
+        is_verified = _is_verified(host)
+        files = _started_files(host)
+        programs = tuple(_read_program(host, f, cache, is_verified=is_verified) for f in files)
+        grub = (host, host.architecture.grub, "core.efi", cache, grub_image.build_of_program)
+        modules = _read_modules(*grub) if programs else None
+        level = efi_variables.read(host, "SbatLevelRT", _SHIM) or b""
+    except OSError as error:
+        return Unknown(f"{error.filename or 'the ESP'}: {error.strerror}")
+    return BootPrograms(
+        programs=programs,
+        modules=modules,
+        is_verified=is_verified,
+        revoked=level.decode("ascii", "replace"),
+    )
+
+
+def read_is_signed(host: Host, path: str) -> bool | Unknown:
+    """Return whether a kernel or another program has a signature, by any signer."""
+    try:
+        with host.path(path).open("rb") as file:
+            headers = pe.parse_headers(file.read(pe.HEAD))
+    except OSError as error:
+        return Unknown(f"{path}: {error.strerror}")
+    return headers.is_signed if headers else Unknown(f"{path} is not a UEFI program")
+
+
+def _is_verified(host: Host) -> bool:
+    """Return whether Secure Boot is on, and the owner has not disabled verification in shim."""
+    by_firmware = efi_variables.read(host, "SecureBoot") == b"\1"
+    return by_firmware and efi_variables.read(host, "MokSBStateRT", _SHIM) != b"\1"
+
+
+def _started_files(host: Host) -> tuple[str, ...]:
+    """Return the file that the firmware started and the GRUB it led to; often the same file."""
+    image = read_image(host)
+    if isinstance(image, Unknown):
+        return ()
+    started, esps = read_started(host), read_esps(host)
+    entries = [started] if started else read_order(host)
+    options = (entry.option for entry in entries if esp_of(entry.option, esps))
+    first = next((option.file for option in options), "") or f"/{host.architecture.removable}"
+    # vfat is case-insensitive: an entry may spell the same file differently.
+    paths = {path.lower(): f"{image.esp.place}{path}" for path in (first, image.path)}
+    return tuple(path for path in paths.values() if host.path(path).is_file())
+
+
+def _read_program(host: Host, place: str, cache: Cache, *, is_verified: bool) -> BootProgram:
+    path = host.path(place)
+    content, size = cached_sha256(path, cache), path.stat().st_size
+    with path.open("rb") as file:
+        headers = pe.parse_headers(file.read(pe.HEAD))
+        damage = _damage(headers, size, is_verified=is_verified)
+        if headers is None or damage:
+            return BootProgram(place=place, content=content, damage=damage)
+        texts = pe.Part(headers.texts, _MAX_SECTION) if headers.texts else None
+        sections = pe.long_names(headers.sections, _read_part(file, texts))
+        about = _read_part(file, sections.get(".sbat")).decode("utf-8", "replace")
+        level = _read_part(file, sections.get(".sbatlevel"))
+    # The owner may have requested another level for the next boot (mokutil --set-sbat-policy).
+    has_policy = efi_variables.read(host, "SbatPolicy", _SHIM) is not None
+    loads_modules = not headers.is_signed and size < _MONOLITHIC_BYTES
+
+    def build() -> str:
+        return grub_image.build_of_program(path.read_bytes())
+
+    return BootProgram(
+        place=place,
+        content=content,
+        version=sbat.parse_version(about),
+        build=_build_of(content, cache, build) if loads_modules else "",
+        generations=sbat.parse_generations(about),
+        revokes="" if has_policy else sbat.parse_automatic_level(level),
+    )
+
+
+def _damage(headers: pe.PeHeaders | None, size: int, *, is_verified: bool) -> str:
+    """Return why the firmware would not start this file; empty if no damage is found."""
+    if headers is None:
+        return "no program" if size else "empty"
+    signed_end = headers.signatures.offset + headers.signatures.size if is_verified else 0
+    return "cut short" if size < max(headers.end, signed_end) else ""
+
+
+def _read_part(file: BinaryIO, part: pe.Part | None) -> bytes:
+    if part is None:
+        return b""
+    file.seek(part.offset)
+    return file.read(min(part.size, _MAX_SECTION))
+
+
+def read_boot_sectors(host: Host, cache: Cache) -> BootPrograms | Unknown:
+    """Return the GRUB of each disk below /boot, and its modules.
+
+    A disk that boots something other than GRUB is left out. Other disks are not read: a pod's
+    volume may hold a whole machine, with a GRUB of its own.
+    """
+    mount = mount_of(host, "/boot/grub")
+    if isinstance(mount, Unknown):
+        return mount
+    try:
+        modules = _read_modules(host, "i386-pc", "core.img", cache, grub_image.build_of)
+        disks = disks_below(host, mount) if modules else ()
+        found = [_read_disk(host, device_path(disk), cache) for disk in disks]
+    except OSError as error:
+        return Unknown(f"{error.filename or 'a boot sector'}: {error.strerror}")
+    return BootPrograms(programs=tuple(filter(None, found)), modules=modules)
+
+
+def _read_disk(host: Host, disk: str, cache: Cache) -> BootProgram | None:
+    try:
+        boot_sector = read_written_sectors(host, disk, 0, SECTOR)
+    except OSError as error:
+        if error.errno in _NOT_STARTED:
+            return None
+        raise
+    image = read_disk_image(host, disk, boot_sector)
+    if not image:
+        return None
+    content = hashlib.sha256(image).hexdigest()
+    build = _build_of(content, cache, lambda: grub_image.build_of(image))
+    return BootProgram(place=disk, content=content, build=build)
+
+
+def _read_modules(
+    host: Host, platform: str, image: str, cache: Cache, build_of: Callable[[bytes], str]
+) -> GrubModules | None:
+    """Return the modules of a platform, such as `i386-pc`; None if there are none.
+
+    `image` is the file that grub-install creates together with them. Raises `OSError`.
+    """
+    folders = (f"{folder}/{platform}" for folder in _FOLDERS)
+    folder = next((each for each in folders if host.path(f"{each}/{_FIRST_MODULE}").is_file()), "")
+    if not folder:
+        return None
+    content = cached_sha256(host.path(f"{folder}/{_FIRST_MODULE}"), cache)
+    place = host.path(f"{folder}/{image}")
+    if not place.is_file():
+        return GrubModules(folder=folder, content=content)
+
+    def build() -> str:
+        with place.open("rb") as file:
+            return build_of(file.read(_MAX_IMAGE))
+
+    made = _build_of(cached_sha256(place, cache), cache, build)
+    return GrubModules(folder=folder, content=content, build=made)
+
+
+def _build_of(content: str, cache: Cache, build: Callable[[], str]) -> str:
+    """Return the GRUB build of the image with this hash; cached, because unpacking is slow."""
+    key = f"grub:{content}"
+    if key not in cache:
+        cache[key] = build()
+    return cache[key]

@@ -1,0 +1,70 @@
+"""Reads the running kernel's settings and loaded modules that the pod network uses."""
+
+import os
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from typing import Final
+
+from trialboot.core.errors import HostError
+from trialboot.core.facts import Unknown
+from trialboot.core.nextboot.network_modules import is_of_networks
+from trialboot.core.verify.facts import Sysctl
+from trialboot.host.door import Host
+from trialboot.host.reading import read_attribute
+
+_FOLDER: Final = "/proc/sys"
+_LOADED: Final = "/proc/modules"
+_ONCE: Final = (
+    "net/ipv4/ip_forward",
+    "net/ipv6/conf/all/disable_ipv6",
+    "net/ipv6/conf/all/forwarding",
+    "net/ipv6/conf/default/disable_ipv6",
+    "net/ipv6/conf/default/forwarding",
+    "net/bridge/bridge-nf-call-arptables",  # these three come with br_netfilter
+    "net/bridge/bridge-nf-call-ip6tables",
+    "net/bridge/bridge-nf-call-iptables",
+    "net/core/bpf_jit_enable",
+)
+_EACH_LINK: Final = ("forwarding", "rp_filter")
+_ALL_LINKS: Final = ("all", "default")
+
+
+def read_sysctls(host: Host, links: Sequence[str]) -> tuple[Sysctl, ...] | Unknown:
+    """Read the settings of the host and of each of these links, sorted by name.
+
+    A setting that this kernel does not have, or whose link went away meanwhile, is left out.
+    """
+    root = os.fspath(host.path(_FOLDER))
+    if not os.access(f"{root}/net", os.X_OK):
+        return Unknown(f"{_FOLDER}/net cannot be read")
+    settings, path = [], ""
+    try:
+        for path in _paths(links):
+            with suppress(FileNotFoundError, NotADirectoryError):
+                value = " ".join(read_attribute(f"{root}/{path}").decode(errors="replace").split())
+                # As sysctl(8) writes it: a dot within a part, as in `eth0.100`, becomes `/`.
+                name = path.translate(str.maketrans("./", "/."))
+                settings.append(Sysctl(name=name, value=value))
+    except OSError as error:
+        return Unknown(f"{_FOLDER}/{path}: {error.strerror}")
+    return tuple(sorted(settings))
+
+
+def _paths(links: Sequence[str]) -> Iterator[str]:
+    yield from _ONCE
+    for link in dict.fromkeys((*_ALL_LINKS, *links)):
+        # The name must not lead out of the folder.
+        if link not in {"", ".", ".."} and not {"/", "\0"} & set(link):
+            yield from (f"net/ipv4/conf/{link}/{setting}" for setting in _EACH_LINK)
+
+
+def read_network_modules(host: Host) -> tuple[str, ...] | Unknown:
+    """Return the loaded modules that belong to networking, by name; `readers.modules` is slow."""
+    if not host.exists(_LOADED):  # a kernel without CONFIG_MODULES
+        return ()
+    try:
+        lines = host.read_text(_LOADED).splitlines()
+    except HostError as error:
+        return Unknown(str(error))
+    names = (line.partition(" ")[0] for line in lines)
+    return tuple(sorted(name for name in names if is_of_networks(name)))

@@ -1,0 +1,71 @@
+"""Turns the fleet's last answer into plain JSON values, for the state file."""
+
+from collections import Counter
+from typing import Any, Final
+
+from trialboot.core.gate.board import Asked, Entry, Permission, is_silent
+from trialboot.core.timestamp import NEVER, later
+from trialboot.core.words import Answer, Said
+
+MAX_ENTRIES: Final = 20
+"""How many board entries the state file lists, the worst first. A fleet may have thousands."""
+_WORST_FIRST: Final = (Said.WORSE, Said.REFUSED, Said.TRYING, Said.NEXT, Said.SOUND)
+_NOT_ASKED: Final = Asked(at=NEVER, permission=Permission(answer=Answer.OFF, why=""))
+
+
+def fleet_of(asked: Asked | None, *, is_member: bool = False) -> dict[str, Any] | None:
+    """Return the fleet's last answer and its subject; None on a node without a board.
+
+    A member that got no answer in this boot has neither an answer nor its time.
+    """
+    if asked is None and not is_member:
+        return None
+    is_answered, asked = asked is not None, asked or _NOT_ASKED
+    entries = sorted(asked.entries, key=_rank)
+    counts = Counter(entry.said for entry in entries)
+    candidate, turn = asked.candidate, asked.return_turn
+    return {
+        "at": asked.at if is_answered else None,
+        "answer": str(asked.permission.answer) if is_answered else None,
+        "why": asked.permission.why,
+        "fingerprint": asked.fingerprint,
+        "changes": list(candidate.parts) if candidate else [],
+        "like": candidate.like if candidate else "",
+        "counts": {str(said): counts[said] for said in _WORST_FIRST},
+        "trying_since": _trying_since(asked),
+        "entries": [_row(entry, asked) for entry in entries[:MAX_ENTRIES]],
+        "mistakes": list(asked.mistakes),
+        "return_waits": turn.why if turn and not turn.is_given else "",
+        "must_reserve": asked.must_reserve,
+        "reserved_at": asked.reserved_at or None,
+    }
+
+
+def _rank(entry: Entry) -> tuple[int, bool, str]:
+    return _WORST_FIRST.index(entry.said), not entry.soaking, entry.node
+
+
+def _row(entry: Entry, asked: Asked) -> dict[str, Any]:
+    return {
+        "node": entry.node,
+        "says": str(entry.said),
+        "at": entry.at,
+        "why": entry.why,
+        "shared": entry.shared,
+        "soaking": entry.soaking,
+        "silent": is_silent(entry, asked.soak, asked.at),
+        "changes": list(entry.candidate.parts),
+        "like": entry.candidate.like,
+    }
+
+
+def _trying_since(asked: Asked) -> str | None:
+    """Return since when a result for our waiting candidate has been awaited; None if none is.
+
+    That is the start of the oldest running trial, or the end of a soak that is not confirmed.
+    """
+    if asked.fingerprint is None:  # then this node itself may be the one that tries it
+        return None
+    trials = [entry.at for entry in asked.entries if entry.is_under_way and entry.at]
+    soaks = (later(entry.at, asked.soak) for entry in asked.entries if entry.soaking)
+    return min((*trials, *(end for end in soaks if end <= asked.at)), default=None)

@@ -1,0 +1,114 @@
+"""Writes and reads the state in /run/trialboot, for tools, login screen and package managers."""
+
+import json
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from trialboot.core.errors import HostError
+from trialboot.core.places import RUN, STATE_FILE
+from trialboot.core.plain_text import as_json, one_line, with_plain_quotes
+from trialboot.core.record import plain
+from trialboot.core.timestamp import Timestamp, seconds_since
+from trialboot.host.door import Host
+from trialboot.host.files import write_durably
+from trialboot.report.daemon_down import (
+    SHUTTING_DOWN,
+    how_to_start,
+    is_daemon_away,
+    is_shutting_down,
+    why_away,
+)
+from trialboot.report.notice import notice_lines
+
+FORMAT: Final = 1
+MESSAGE_OF_THE_DAY: Final = f"{RUN}/motd"
+NOTICE: Final = f"{RUN}/notice"
+"""packaging/dpkg/package-notice prints this file at the end of a package run."""
+
+
+def without_names(value: Any) -> Any:
+    """Return a value as plain JSON values, without the names of its classes."""
+
+    def nameless(found: Any) -> Any:
+        if isinstance(found, dict):
+            return {key: nameless(item) for key, item in found.items() if key != "is"}
+        return [nameless(item) for item in found] if isinstance(found, list) else found
+
+    return nameless(plain(value))
+
+
+def age_lines(host: Host, state: Mapping[str, Any]) -> list[str]:
+    """Return why the state is stale: the daemon is not running, or has only just started."""
+    if not is_daemon_away(host):
+        before = (
+            "trialbootd has not looked at this boot yet: this is the state of the previous one."
+        )
+        return [before, ""] if _is_of_another_boot(host, state) else []
+    age = age_of(host, state["at"])
+    if is_shutting_down(host):
+        return [f"{SHUTTING_DOWN}. This is {age} old.", ""]
+    return [
+        f"trialbootd does not run: this is {age} old.",
+        f"to do: {how_to_start(host)}",
+        "",
+    ]
+
+
+def _is_of_another_boot(host: Host, state: Mapping[str, Any]) -> bool:
+    try:
+        return state["boot"] not in {"", host.boot_id()}
+    except HostError:  # no /proc
+        return False
+
+
+def age_of(host: Host, at: Timestamp) -> str:
+    """Return the age of a timestamp, in words."""
+    minutes = int(seconds_since(at, host.moment()) // 60)
+    if minutes < 1:  # or the clock was set back
+        return "less than a minute"
+    if minutes < 2 * 60:
+        return f"{minutes} minute{'' if minutes == 1 else 's'}"
+    hours = minutes // 60
+    return f"{hours} hours" if hours < 2 * 24 else f"{hours // 24} days"
+
+
+def write_state(host: Host, state: Mapping[str, Any]) -> None:
+    """Write the state file and the login message. All users may read them: they have no secret."""
+    target = host.path(STATE_FILE)
+    target.parent.mkdir(parents=True, exist_ok=True)
+    write_durably(target, f"{as_json(state, indent=1)}\n".encode(), mode=0o644)
+    _write_lines(host, MESSAGE_OF_THE_DAY, notice_lines(state))
+
+
+def write_notice(host: Host, state: Mapping[str, Any]) -> None:
+    """Write the notice that is printed at the end of a package run."""
+    lines = notice_lines(state) or [f"trialboot: {state['next']['sentence']}"]
+    _write_lines(host, NOTICE, lines)
+
+
+def _write_lines(host: Host, path: str, lines: Sequence[str]) -> None:
+    target = host.path(path)
+    text = "".join(f"{with_plain_quotes(one_line(line))}\n" for line in lines)
+    write_durably(target, text.encode(), mode=0o644)
+
+
+def read_state(host: Host) -> dict[str, Any]:
+    """Return the state from its file. Raises `HostError` that says what to do."""
+    try:
+        state = json.loads(host.read_text(STATE_FILE))
+    except HostError as error:
+        if is_daemon_away(host):
+            since = "trialbootd has not run since the last boot"
+            raise HostError(why_away(host, since)) from error
+        raise HostError(
+            f"{error}; trialbootd writes it soon after its start («systemctl status trialbootd»)"
+        ) from error
+    except ValueError as error:
+        raise HostError(
+            f"{STATE_FILE} is not JSON: «systemctl restart trialbootd» renews it"
+        ) from error
+    if not isinstance(state, dict) or state.get("format") != FORMAT:
+        raise HostError(
+            f"{STATE_FILE} is of another version: «systemctl restart trialbootd» renews it"
+        )
+    return state

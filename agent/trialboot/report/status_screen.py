@@ -1,0 +1,230 @@
+"""Builds the screen of `trialboot status`."""
+
+from collections.abc import Iterator, Mapping
+from typing import Any, Final
+
+from trialboot.core.words import Level, Outcome, Phase
+from trialboot.report.blame import is_blamed
+from trialboot.report.layout import Block, Cell, Table, bad, brief, faint, good, warning
+from trialboot.report.next_boot import is_same, named
+from trialboot.report.next_screen import next_boot_of
+from trialboot.report.progress import VerifyProgress
+from trialboot.report.rows import (
+    ANSWERS,
+    AT_REST,
+    Row,
+    cause_of,
+    cordon_of,
+    findings_of,
+    first_of,
+    labeled,
+    last_failure,
+    name_of,
+    probation_rows,
+    refusal_rows,
+    when,
+)
+from trialboot.report.screens import Screen
+from trialboot.report.situation import situation_of
+
+_MAX_REASONS: Final = 3
+_CHECK_LINES: Final = 13
+"""The lines that a console of 24 has left for the checks of a trial."""
+
+
+def status_screen(
+    state: Mapping[str, Any], progress: VerifyProgress | None = None, *, verbose: bool = False
+) -> Screen:
+    """Return how this node is, its facts as rows, the checks that are running, and what to do."""
+    situation = situation_of(state, progress)
+    # A running trial leaves the room to its checks.
+    live = None if state["verdict"] or state["phase"] in AT_REST else progress
+    is_full = verbose or live is None
+    rows = [
+        *_boot_set_rows(state, verbose=verbose),
+        *(() if live else _verdict_rows(state, progress, verbose=verbose)),
+        *(_failure_rows(state, verbose=verbose) if is_full else ()),
+        *(_waiting_rows(state, verbose=verbose) if is_full else ()),
+        *_cluster_rows(state["cluster"], verbose=verbose),
+        *(_mode_rows(state, verbose=verbose) if is_full else ()),
+        *trouble_rows(state, verbose=verbose),
+    ]
+    body: list[Block] = [Table(rows), "", Table([*_check_rows(state, live, verbose=verbose)])]
+    return Screen(situation.headline, body, [*situation.advice("trialboot status")])
+
+
+def _boot_set_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+    running, known_good = state["running"], state["known_good"]
+    are_twins = running and known_good and name_of(state, running) != running["release"]
+
+    def name(boot_set: Mapping[str, Any]) -> str:
+        return named(boot_set) if verbose or are_twins else boot_set["release"]
+
+    yield "running", name(running) if running else warning("not known")
+    if known_good:
+        yield "known-good", name(known_good) + _how_kept(state, verbose=verbose)
+    else:
+        yield "known-good", _why_no_known_good(state)
+    yield from probation_rows(state)
+    before = state.get("previous")  # not in older states
+    has_failed = any(is_same(before, each) for each in state["condemned"])
+    if before and not has_failed and (verbose or state.get("probation")):
+        yield "previous", f"{name(before)}, kept for a rollback"
+
+
+def _how_kept(state: Mapping[str, Any], *, verbose: bool) -> str:
+    if not state["pinned"]:
+        return ", not pinned"
+    # If the menu is not understood, it is not known whether the loader sees the known-good.
+    if not verbose or (state["next"] and state["next"]["loads"] is None):
+        return ""
+    if (state.get("probation") or {}).get("guarded"):
+        return ", kept; the loader's default is the previous one"
+    return ", kept, and the loader's default"
+
+
+def _why_no_known_good(state: Mapping[str, Any]) -> Cell:
+    if state["report_only"]:
+        return warning("not known")
+    if state["mode"] == "observe":
+        return "none in observe mode"
+    if state["next"] and state["next"]["wanted"] and not state["running"]:
+        return warning("none yet", ": the next boot becomes it if its checks pass")
+    return warning("none yet", ": this boot becomes it when its checks next pass")
+
+
+def _verdict_rows(
+    state: Mapping[str, Any], progress: VerifyProgress | None, *, verbose: bool
+) -> Iterator[Row]:
+    verdict = state["verdict"]
+    if not verdict:
+        checks = progress.checks if progress else {}
+        awaited = ", ".join(name for name, (said, _) in checks.items() if said != "pass")
+        yield "verdict", f"none yet; waiting for {awaited}" if awaited else "none yet"
+        return
+    again = "; checking again" if state.get("verifying") else ""  # not in older states
+    if verdict["outcome"] == Outcome.SOUND:
+        yield "verdict", good("sound", f": {passed_checks(verdict)}{again}")
+        reasons = untried_checks(verdict)
+    else:
+        failed = ", ".join(name for name, said in verdict["checks"].items() if said == "fail")
+        word = bad if verdict["outcome"] == Outcome.WORSE else warning
+        yield "verdict", word(verdict["outcome"], f"{f': {failed}' if failed else ''}{again}")
+        reasons = findings_of(verdict)
+    yield from labeled("", first_of(reasons, _MAX_REASONS, verbose=verbose))
+
+
+def passed_checks(verdict: Mapping[str, Any]) -> str:
+    """Return how many checks of a verdict passed."""
+    passed = [*verdict["checks"].values()].count("pass")
+    return f"{passed} check{'s' * (passed != 1)} passed"
+
+
+def untried_checks(verdict: Mapping[str, Any]) -> list[str]:
+    """Return what a sound verdict could not try; older states do not say."""
+    return [reason for reasons in verdict.get("undecided", {}).values() for reason in reasons]
+
+
+def _check_rows(
+    state: Mapping[str, Any], progress: VerifyProgress | None, *, verbose: bool
+) -> Iterator[Row]:
+    """Yield a row for each check, the worst first. Passing ones share a row if room is short."""
+    verdict = state["verdict"]
+    checks: Mapping[str, tuple[str, str]] = progress.checks if progress else {}
+    if verdict and verbose:
+        idle = verdict.get("idle", ())
+        checks = {name: (said, "") for name, said in verdict["checks"].items() if name not in idle}
+    passing = [name for name, (said, _) in checks.items() if said == "pass"]
+    room = _CHECK_LINES - 2 * (len(checks) - len(passing))
+    folded = passing[max(0, room - 1) :] if len(passing) > max(room, 1) and not verbose else []
+    early = {"fail": warning("wait")} if progress and progress.is_early else {}
+    for answer, word in {**ANSWERS, **early}.items():
+        for name, (said, reason) in checks.items():
+            if said == answer and name not in folded:
+                yield f"{name:<10}", word, brief(reason, 0 if verbose else 2)
+    if folded:
+        yield f"{len(folded)} others", ANSWERS["pass"], brief(", ".join(folded), 1)
+
+
+def _failure_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+    """Yield the boot set of the last trial if it failed; with `verbose`, earlier ones too."""
+    last, reasons = last_failure(state), findings_of(state["verdict"])
+    for failed in state["condemned"] if verbose else filter(None, [last]):
+        label = "failed" if is_blamed(failed) else "not proven"
+        yield (
+            "recalled" if failed.get("recalled") else label,
+            f"{failed['release']}, {when(failed['at'])} UTC",
+        )
+        cause = cause_of(failed)[0]
+        if cause not in reasons and failed["why"] != state.get("wants_reboot"):
+            yield "", brief(cause, 0 if verbose else 2)
+    if why := state.get("failed_before"):  # not in older states
+        yield "retry", brief(warning("it has failed here before", f": {why}"), 2 * (not verbose))
+
+
+def _waiting_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+    """Yield the next boot, and what keeps a change from being tried."""
+    following = next_boot_of(state)
+    # These reasons are in the headline, or have a row of their own.
+    is_told = last_failure(state) or state["refused"] or state.get("hold")
+    is_plain = state["phase"] == Phase.TRIAL or (is_told and following.is_held_back)
+    yield "next boot", following.boots
+    if following.why and not is_plain:
+        yield "", brief(following.why, 3 * (not verbose))
+    if outdated := (state["next"] or {}).get("outdated"):  # not in older states
+        yield "", warning("not up to date", f": {outdated}")
+    yield from refusal_rows(state, verbose=verbose)
+    if hold := state.get("hold"):  # not in older states
+        until = f"until {when(hold['until'])} UTC: " if hold["until"] else ""
+        yield "hold", f"{until}{hold['why']}"
+    if drill := state.get("drill"):  # not in older states
+        yield "drill", drill["text"]
+    elif drilled := state.get("drilled"):
+        word = good if drilled["survived"] else bad
+        yield "last drill", word(drilled["at"][:10], f": {drilled['text']}")
+
+
+def _cluster_rows(cluster: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+    if cluster["waiting"]:
+        wish = "the state of this boot"
+        if cluster["cordon_wished"] or cluster["cordoned"]:
+            wish = "the cordon" if cluster["cordon_wished"] else "the uncordon"
+        yield "cluster", warning("waiting", f" for the API server to confirm {wish}")
+    elif cluster["cordoned"] is not None:
+        yield "cluster", cordon_of(cluster)
+        seen_at = cluster.get("seen_at")  # not in older states, nor before the first check
+        if seen_at and (verbose or cluster["foreign_cordon"]):
+            yield "", f"seen {when(seen_at)} UTC"
+
+
+def _mode_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+    yield "mode", state["mode"]
+    if not state["next"]:
+        return
+    protection = state["next"]["protection"]
+    level, reasons = protection["level"], [*protection["reasons"], *protection["notes"]]
+    if level == Level.FULL:
+        yield "protection", good(level)
+    else:
+        word = bad if level == Level.NONE else warning
+        yield "protection", word(level, " (see «trialboot doctor»)")
+    yield from labeled("", reasons if verbose else ())
+    kept = state.get("kept_entry")  # not in older states
+    if kept and not kept["ever_booted"]:
+        yield "kept entry", "never booted; «trialboot drill» tries it"
+    elif kept and not kept["booted"]:
+        yield "kept entry", faint("not booted yet with this known-good")
+
+
+def trouble_rows(state: Mapping[str, Any], *, verbose: bool) -> Iterator[Row]:
+    """Yield what is wrong with trialboot itself, the known-good or the packages."""
+    damage = (state["next"] or {}).get("damage", ())
+    others = [text for text in state["trouble"] if not text.startswith("known-good: ")]
+    rows = {
+        "record": [state["report_only"]] if state["report_only"] else [],
+        "damage": damage,
+        "packages": [row["what"] for row in state.get("half_installed", ())],
+        "trouble": others if damage else state["trouble"],
+    }
+    for label, texts in rows.items():
+        yield from labeled(bad(label), first_of(texts, _MAX_REASONS, verbose=verbose, lines=5))

@@ -1,0 +1,91 @@
+"""Polls the API server for a verification, through a service that may use the network."""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+from math import inf
+from typing import Any, Final
+
+from trialboot.config import read_right_part
+from trialboot.core.errors import ClusterError, StoreError, TrialbootError
+from trialboot.core.facts import Unknown
+from trialboot.core.verify.cluster_checks import is_poll_due
+from trialboot.core.verify.cluster_view import ClusterView
+from trialboot.core.verify.verdict import Check
+from trialboot.host.door import Host
+from trialboot.readers.cni.runs import with_runs
+from trialboot.verify.sub_workers import run_sub_worker
+from trialboot.writers import store
+
+WORKER: Final = "view-cluster"
+_RECORD: Final = f"{store.RUN}/cluster.json"
+_RESULT: Final[Any] = ClusterView | Unknown
+_SERVICES: Final = f"{store.RUN}/cluster-services.json"
+"""The Services as this boot has last seen them; it saves requests."""
+_SOCKET_SECONDS: Final = 4.0
+_LIMIT: Final = 65.0
+"""Seconds to wait for the service: a little more than its own limit."""
+
+
+class ClusterPoller:
+    """Keeps the API server's view for the samples of one verification, and polls only if needed.
+
+    A trial polls with each sample. A healthy node at rest polls once.
+    """
+
+    def __init__(self, host: Host, *, is_enabled: bool, on_trial: bool) -> None:
+        self._host = host
+        self._is_enabled = is_enabled
+        self._on_trial = on_trial
+        self._view: ClusterView | Unknown | None = None
+        self._polled_at = -inf
+
+    def view(
+        self, *, is_cluster_node: bool, last: Sequence[Check]
+    ) -> ClusterView | Unknown | None:
+        """Return the view for a sample; `last` are the checks of the sample before."""
+        if not (self._is_enabled and is_cluster_node):
+            return None
+        age = self._host.monotonic() - self._polled_at
+        if is_poll_due(self._view, last, age, on_trial=self._on_trial):
+            self._view, self._polled_at = poll(self._host), self._host.monotonic()
+        return self._view
+
+
+def poll(host: Host) -> ClusterView | Unknown:
+    """Return the API server's view of this node, with what this host shows of its containers."""
+    try:
+        view: ClusterView | Unknown = run_sub_worker(
+            host, WORKER, work, _RECORD, _RESULT, limit=_LIMIT
+        )
+    except (OSError, TrialbootError) as error:  # somebody other than root runs «trialboot verify»
+        return Unknown(f"the API server cannot be asked: {error}")
+    return view if isinstance(view, Unknown) else with_runs(host, view)
+
+
+def work(host: Host) -> None:
+    """Poll the API server once, and store the result. Raises `TrialbootError`.
+
+    No answer is a result too: a failed unit would make systemd call this host degraded.
+    """
+    try:
+        view = _read(host)
+    except ClusterError as error:
+        store.save(host, _RECORD, Unknown(str(error)))
+        return
+    store.save(host, _RECORD, view)
+    with suppress(StoreError):
+        store.save(host, _SERVICES, replace(view, pods=()))
+
+
+def _read(host: Host) -> ClusterView:
+    # Only this service needs TLS and YAML.
+    from trialboot.cluster.api import Api  # noqa: PLC0415
+    from trialboot.cluster.node import node_name  # noqa: PLC0415
+    from trialboot.cluster.view import read_view  # noqa: PLC0415
+
+    config = read_right_part(host).node
+    kept = store.load(host, _SERVICES, ClusterView)
+    before = kept if isinstance(kept, ClusterView) else None
+    with Api(host, config.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
+        return read_view(api, node_name(api, config.name or None), host.boot_id(), before)

@@ -1,0 +1,140 @@
+"""Keeps this node's contract: reads it, repairs it, and learns it from sound boots."""
+
+from contextlib import suppress
+from typing import Final
+
+from trialboot.core.errors import StoreError
+from trialboot.core.facts import Unknown
+from trialboot.core.trial.events import Judgement
+from trialboot.core.verify.cluster_view import ClusterView
+from trialboot.core.verify.contract import (
+    Amendments,
+    Contract,
+    cni_promise,
+    learn,
+    renewed,
+    with_node,
+)
+from trialboot.core.verify.facts import Cni, Observation
+from trialboot.core.verify.learning import has_pod_network, is_replaced, unlearned_of
+from trialboot.core.verify.proof import Proof
+from trialboot.core.words import Outcome
+from trialboot.host import record_repair
+from trialboot.host.door import Host
+from trialboot.host.output import complain
+from trialboot.readers import kernel
+from trialboot.verify import proof as proving
+from trialboot.verify.amendments import read_amendments
+from trialboot.writers import store
+
+_NOT_READY: Final = "the cluster says that this node is not Ready"
+LOST: Final = (
+    "what this node's network promises is lost, and there is no copy ({why}): no boot is found "
+    "sound and nothing is learned, because a broken network would look healthy. End a trial with "
+    "«trialboot bless REASON» or «trialboot roll-back REASON»; then, while the network is as it "
+    "should be, «trialboot contract --forget»: the next sound verdict learns a new one"
+)
+
+
+def contracts(host: Host) -> tuple[Contract, ...] | Unknown | None:
+    """Return the contracts that are kept, newest first."""
+    return store.load(host, store.CONTRACTS, tuple[Contract, ...])
+
+
+def newest_contract(host: Host) -> Contract | Unknown | None:
+    """Return the contract that boots are compared with; None if nothing was learned yet."""
+    kept = contracts(host)
+    if isinstance(kept, Unknown):
+        return kept
+    return kept[0] if kept else None
+
+
+def is_of_another_cni(
+    contract: Contract | Unknown | None, cni: Cni, amendments: Amendments
+) -> bool:
+    """Return whether the contract's CNI has been replaced, and the operator has pinned nothing."""
+    return isinstance(contract, Contract) and not amendments.pin and is_replaced(contract, cni)
+
+
+def repair_learned(host: Host) -> None:
+    """Restore damaged records from their copies. Only the verify worker writes these records."""
+    with suppress(StoreError):  # on a full disk the copies are still read
+        for text in (
+            record_repair.repair(host, store.CONTRACTS, tuple[Contract, ...], from_older=True),
+            record_repair.repair(host, store.REACHED, tuple[str, ...]),
+        ):
+            if text:
+                complain(text)
+    found = contracts(host)
+    if isinstance(found, Unknown):
+        record_repair.report_loss(host, store.CONTRACTS, LOST.format(why=found.why))
+    else:
+        record_repair.forget(host, store.CONTRACTS)
+
+
+def learn_from(host: Host, judgement: Judgement, seen: Observation) -> Contract | Unknown:
+    """Renew and store the contract from a sound boot; Unknown if there is nothing to learn from.
+
+    The node must not be reported as NotReady, and its CNI must have run for a while.
+    """
+    fresh = _learned(host, judgement, seen)
+    if isinstance(fresh, Unknown):
+        return fresh
+    kept, amendments = contracts(host), read_amendments(host)
+    if isinstance(kept, Unknown):
+        return kept  # this boot was compared with nothing
+    older = kept or ()
+    fresh = with_node(fresh, seen, older[0] if older else None)
+    is_first = not older or is_of_another_cni(older[0], seen.cni, amendments)
+    contract = fresh if is_first else renewed(older[0], fresh, amendments.pin)
+    store.save(host, store.CONTRACTS, (contract, *older)[: store.CONTRACTS_KEPT])
+    return contract
+
+
+def _learned(host: Host, judgement: Judgement, seen: Observation) -> Contract | Unknown:
+    if why := _why_not_learn(host, judgement, seen):
+        return Unknown(why)
+    running, cni = kernel.read_kernel(host), cni_promise(seen.cni)
+    if isinstance(running, Unknown):
+        return running
+    if isinstance(cni, Unknown):
+        return cni
+    if isinstance(seen.modules, Unknown):
+        return seen.modules
+    return learn(
+        seen.network,
+        at=judgement.at,
+        boot=judgement.boot,
+        kernel=running.release,
+        cni=cni,
+        modules=seen.modules,
+        young=seen.young,
+    )
+
+
+def _why_not_learn(host: Host, judgement: Judgement, seen: Observation) -> str:
+    """Return why the verdict or the cluster rules out learning from this boot; otherwise ""."""
+    if judgement.verdict.outcome is not Outcome.SOUND:
+        return f"the verdict is {judgement.verdict.outcome}"
+    if isinstance(seen.cluster, ClusterView) and seen.cluster.is_of_this_boot:
+        return _NOT_READY if seen.cluster.unready else ""
+    delivered = store.load_delivered(host)
+    if isinstance(delivered, Unknown):
+        return f"it is not known whether this node is Ready: {delivered.why}"
+    is_unready = delivered is not None and delivered.ready is False
+    return _NOT_READY if is_unready else ""
+
+
+def remember_unlearned(host: Host, learned: Contract | Unknown, seen: Observation) -> None:
+    """Store why nothing was learned from a sample. No change is tried without a contract."""
+    if isinstance(learned, Unknown) and has_pod_network(seen.cni):
+        store.save(host, store.UNLEARNED, unlearned_of(learned.why, seen.cni, host.now()))
+    else:
+        store.remove(host, store.UNLEARNED)
+
+
+def remember_proof(host: Host, judgement: Judgement) -> None:
+    """Store what a sound boot reached from its pods: later boots are compared with it."""
+    proof = store.load(host, proving.RECORD, Proof)
+    if judgement.verdict.outcome is Outcome.SOUND and isinstance(proof, Proof):
+        proving.remember(host, proof)

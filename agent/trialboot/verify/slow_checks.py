@@ -1,0 +1,122 @@
+"""Runs the operator's checks and the active proof, once no other check of a sample fails."""
+
+from collections.abc import Mapping
+from dataclasses import replace
+
+from trialboot.config import Config, Prove
+from trialboot.core.facts import Unknown
+from trialboot.core.verify.check_name import CheckName
+from trialboot.core.verify.cluster_view import ClusterView
+from trialboot.core.verify.contract import is_line_named
+from trialboot.core.verify.facts import or_empty
+from trialboot.core.verify.operator_checks import operator_check
+from trialboot.core.verify.ping_plan import PingOrder, awaits_dns_pods, order_of, untried_groups
+from trialboot.core.verify.pings import Group, subjects_of
+from trialboot.core.verify.proof import TARGETS, Proof, answers_of, proof_check
+from trialboot.core.verify.verdict import NOT_TRIED, Check, CheckAnswer, Verdict
+from trialboot.host.door import Host
+from trialboot.verify import operator_checks
+from trialboot.verify import proof as proving
+from trialboot.verify.amendments import read_amendments
+
+
+class SlowChecks:
+    """The operator's checks and the active proof: they run only once no other check fails.
+
+    Checks that wait for pods do not count, because on a drained node no pod may start before the
+    deadline. After any answer but a pass, the slow checks run again with the next sample. They
+    also run once more when the pods have started, because nothing was sent to those pods before.
+    The proof alone is repeated when the cluster's Services change, and as long as it fails.
+    """
+
+    def __init__(self, host: Host, config: Config, before: Verdict | None = None) -> None:
+        """`before` is the last verdict on this boot. Raises `ConfigError`."""
+        self._host = host
+        self._config = config
+        self._ignore = read_amendments(host).ignore
+        self._last: tuple[Check, ...] = ()
+        self._order = PingOrder()
+        """The order with which the proof last ran."""
+        self._was_waiting = False
+        """Pods were still expected when the slow checks last ran."""
+        checks = before.checks if before else ()
+        self._silent = {
+            kind
+            for check in checks
+            if check.name == CheckName.PROOF
+            for kind in check.broken
+            if kind in {TARGETS, *subjects_of(*Group)} and not is_line_named(kind, self._ignore)
+        }
+        """Kinds of traffic that failed in this boot, and have not succeeded since."""
+
+    def run_if_due(
+        self, others: tuple[Check, ...], cluster: ClusterView | Unknown | None = None
+    ) -> tuple[Check, ...]:
+        """Return their last answers; run them first if they are due and have not passed yet."""
+        due = all(check.answer is CheckAnswer.PASS or _is_awaited(check) for check in others)
+        waiting = any(map(_is_awaited, others))
+        passed = self._last and all(check.answer is CheckAnswer.PASS for check in self._last)
+        if due and (not passed or (self._was_waiting and not waiting)):
+            operator = operator_check(operator_checks.gather(self._host))
+            self._last, self._was_waiting = (operator, self._prove(cluster)), waiting
+        elif self._last:
+            operator, proof = self._last
+            is_outdated = due and order_of(cluster, self._ignore) != self._order
+            if is_outdated or proof.answer is CheckAnswer.FAIL:  # an old failure must not last
+                self._last = operator, self._prove(cluster)
+        return self._last
+
+    def _prove(self, cluster: ClusterView | Unknown | None) -> Check:
+        self._order = order_of(cluster, self._ignore)
+        proof = proving.gather(self._host, self._config, self._order)
+        before = proving.reached_before(self._host)
+        check = _with_untried(proof_check(proof, before), proof, self._config.prove)
+        if proof is None:
+            return check
+        if isinstance(cluster, ClusterView) and not self._order.dns:
+            # Its pods were going away. They may be unable to start until this node is uncordoned.
+            self._silent -= set(subjects_of(Group.DNS))
+        if isinstance(proof, Unknown):
+            return self._remember(check, {})
+        check = self._remember(check, answers_of(proof, before))
+        if not self._config.prove.pings or proof.untried:
+            return check
+        known = or_empty(before or ())
+        groups = untried_groups(proof.pings, cluster, known, self._ignore)
+        check = replace(check, untried=(*check.untried, *groups))
+        if check.answer is CheckAnswer.PASS and awaits_dns_pods(cluster, known, self._ignore):
+            reasons = tuple(line.removeprefix(NOT_TRIED) for line in check.untried)
+            return replace(check, answer=CheckAnswer.NO_VERDICT, reasons=reasons, waits=True)
+        return check
+
+    def _remember(self, check: Check, answers: Mapping[str, CheckAnswer]) -> Check:
+        """Return the check, undecided if traffic that failed earlier has not succeeded since."""
+        self._silent -= {kind for kind, answer in answers.items() if answer is CheckAnswer.PASS}
+        self._silent |= {kind for kind, answer in answers.items() if answer is CheckAnswer.FAIL}
+        silent = tuple(sorted(self._silent))
+        if not silent or check.answer is CheckAnswer.FAIL:
+            return replace(check, broken=silent)
+        why = (
+            f"failed earlier in this boot, and has not answered since: {kind}" for kind in silent
+        )
+        reasons = (*why, *check.reasons)
+        return replace(check, answer=CheckAnswer.NO_VERDICT, reasons=reasons, broken=silent)
+
+
+def _is_awaited(check: Check) -> bool:
+    """Return whether a check only waits for pods, or for an agent to have run long enough.
+
+    The settling time begins with the first answers of the slow checks, so they do not wait.
+    """
+    return check.waits or (check.may_recover and check.answer is CheckAnswer.NO_VERDICT)
+
+
+def _with_untried(check: Check, proof: Proof | Unknown | None, asked: Prove) -> Check:
+    """Add to the check what the active proof should have sent but did not."""
+    if proof is None:
+        off = "«prove.enabled» is off" if asked.pings else "all of «prove» is off"
+        return replace(check, idle=f"no packet is sent as a proof: {off}")
+    if isinstance(proof, Proof) and asked.enabled and not proof.pods:
+        why = "the active proof, because there is no pod here to connect from"
+        return replace(check, untried=(f"{NOT_TRIED}{why}",))
+    return check  # `proof_check` covers the other cases

@@ -1,0 +1,253 @@
+"""Keeps boot sets in the vault, verifies them against their fingerprint, and deletes them."""
+
+import shutil
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from trialboot.core.boot_set import BootSet, Fingerprint
+from trialboot.core.dataclass import dataclass
+from trialboot.core.errors import HostError, VaultError
+from trialboot.core.facts import Unknown
+from trialboot.core.loaders.menu import Menu
+from trialboot.core.words import shown
+from trialboot.host.door import Host
+from trialboot.host.files import errors_as, read_again, remove_if_empty, sync_folder
+from trialboot.host.hashes import Cache, file_sha256
+from trialboot.host.trees import link_file, paths_of, remove_tree
+from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE
+from trialboot.loaders.menu_files import KEPT_FIRMWARE, boot_sets, read_menu
+from trialboot.writers.vault import fips, manifest
+from trialboot.writers.vault.layout import (
+    DEVICETREE,
+    KERNEL,
+    copy_files,
+    draft_of,
+    initrd_names,
+    link_or_copy_tree,
+    modules_folder,
+    overwrites_initrds,
+    sync_file_system,
+)
+from trialboot.writers.vault.linked_modules import fill_draft
+from trialboot.writers.vault.manifest import KeptBootSet
+from trialboot.writers.vault.module_trees import copy_mark, delete_module_drafts, delete_restored
+from trialboot.writers.vault.own_files import own_initrds
+from trialboot.writers.vault.parts import boot_folder, check, read_manifest, tree_folder
+from trialboot.writers.vault.second_initrd import write_second
+
+_DAMAGED: Final = ".damaged.draft"
+"""The suffix of damaged trees while they are being replaced."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Sources:
+    """Where the parts of a boot set are now, as paths of the host; empty for a part it lacks."""
+
+    kernel: str
+    initrds: tuple[str, ...] = ()
+    """In the order of loading."""
+    devicetree: str = ""
+    firmware: str = ""
+    modules: str = ""
+    """The folder of its kernel release in /lib/modules."""
+
+
+def keep(host: Host, boot_set: BootSet, sources: Sources, cache: Cache | None = None) -> None:
+    """Keep a boot set. If it is kept already, verify it, and replace it only if it is damaged.
+
+    Files in the cache are not read again, and their new hard links are added to it. Raises
+    `VaultError`; then nothing incomplete stays under the name of the boot set.
+    """
+    fingerprint = boot_set.fingerprint
+    if fingerprint in kept(host):
+        with suppress(VaultError):
+            verify(host, fingerprint)
+            own_initrds(host, fingerprint)
+            return
+    try:
+        _build(host, boot_set, sources, {} if cache is None else cache)
+    except OSError as error:
+        why = f"{error.filename or boot_sets(host)}: {error.strerror}"
+        raise VaultError(f"the boot set {shown(fingerprint)} is not kept: {why}") from error
+    finally:
+        _delete_drafts(host)
+
+
+def verify(host: Host, fingerprint: Fingerprint) -> None:
+    """Read all files of a kept boot set, and check their hashes. Raises `VaultError`.
+
+    A failed read is retried once: without an intact known-good, no reboot ends a failed trial.
+    """
+    kept_set = read_manifest(host, fingerprint)
+    if isinstance(kept_set, Unknown):
+        raise VaultError(kept_set.why)
+    if kept_set.boot_set.fingerprint != fingerprint:
+        raise VaultError(f"the manifest of {shown(fingerprint)} is of another boot set")
+    folders = boot_folder(host, fingerprint), tree_folder(host, fingerprint)
+    with errors_as(VaultError):
+        read_again(lambda: check(*folders, kept_set, {}))
+        if why := fips.why_it_halts(host, kept_set):
+            raise VaultError(why)
+
+
+def load(host: Host, fingerprint: Fingerprint) -> BootSet | Unknown:
+    """Return the boot set that is kept under a fingerprint."""
+    kept_set = read_manifest(host, fingerprint)
+    return kept_set if isinstance(kept_set, Unknown) else kept_set.boot_set
+
+
+def kept(host: Host) -> tuple[Fingerprint, ...]:
+    """Return the fingerprints of all kept boot sets."""
+    manifests = host.path(boot_sets(host)).glob(f"*/{manifest.NAME}")
+    names = (path.parent.name for path in manifests)
+    return tuple(sorted(Fingerprint(name) for name in names if not name.startswith(".")))
+
+
+def stored(host: Host) -> tuple[Fingerprint, ...]:
+    """Return the fingerprints of all boot sets that have any files in the vault.
+
+    A power cut during `keep` or `drop` can leave trees of a boot set that is not kept.
+    """
+    trees = (path.name for path in host.path(KEPT_FIRMWARE).glob("[!.]*") if path.is_dir())
+    return tuple(sorted({*kept(host), *(Fingerprint(name) for name in trees)}))
+
+
+def drop(host: Host, fingerprint: Fingerprint, cache: Cache | None = None) -> None:
+    """Delete a boot set, unless the menu's known-good entry boots it. Raises `VaultError`."""
+    try:
+        with errors_as(VaultError):
+            if _is_booted_by_entry(host, fingerprint):
+                raise VaultError(f"{shown(fingerprint)} is what the known-good entry boots")
+            folder, tree = boot_folder(host, fingerprint), tree_folder(host, fingerprint)
+            delete_module_drafts(host)
+            delete_restored(host, tree)
+            # The folder below /boot first: a boot set that has one is complete.
+            for draft in [_rename_to_draft(path) for path in (folder, tree) if path.exists()]:
+                remove_tree(draft, {} if cache is None else cache)
+            _delete_drafts(host)
+    except HostError as error:
+        raise VaultError(str(error)) from error
+
+
+def _is_booted_by_entry(host: Host, fingerprint: Fingerprint) -> bool:
+    """Return whether the menu's known-good entry boots it, by our own file or by the menu itself.
+
+    The two differ after a power cut between their writes.
+    """
+    known_good = host.path(KNOWN_GOOD_FILE)
+    if known_good.exists() and fingerprint.encode() in known_good.read_bytes():
+        return True
+    menu = read_menu(host)
+    return isinstance(menu, Menu) and menu.known_good == fingerprint
+
+
+def _build(host: Host, boot_set: BootSet, sources: Sources, cache: Cache) -> None:
+    """Keep a boot set: create drafts of its folders, check them, and rename them into place."""
+    _delete_drafts(host)
+    final_boot = boot_folder(host, boot_set.fingerprint)
+    final_tree = tree_folder(host, boot_set.fingerprint)
+    boot, tree = draft_of(final_boot), draft_of(final_tree)
+    boot.mkdir(parents=True, mode=0o700)
+    (tree / "firmware").mkdir(parents=True)
+    copy_mark(final_tree, tree)
+    _link_or_copy_boot_files(host, sources, boot, cache)
+    # A host without firmware may not have the folder: then an empty one is kept.
+    if sources.firmware and host.exists(sources.firmware):
+        link_or_copy_tree(host, host.path(sources.firmware), tree / "firmware", cache)
+    module_files = ""
+    if sources.modules:
+        modules_folder(host, boot_set)  # raises if the release is not a valid folder name
+        modules = tree / "modules" / boot_set.release
+        link_or_copy_tree(host, host.path(sources.modules), modules, cache)
+        module_files = fill_draft(host, boot_set, sources.modules, modules, cache)
+    earlier = read_manifest(host, boot_set.fingerprint)
+    hmac = "" if isinstance(earlier, Unknown) else earlier.hmac
+    kept_set = KeptBootSet(
+        boot_set=boot_set,
+        initrds=tuple(file_sha256(boot / name) for name in initrd_names(len(sources.initrds))),
+        second=write_second(host, boot) if sources.firmware or sources.modules else "",
+        firmware=bool(sources.firmware),
+        modules=boot_set.release if sources.modules else "",
+        module_files=module_files,
+        hmac=fips.keep_hmac(host, boot_set, (sources.kernel, sources.modules), boot, hmac),
+    )
+    check(boot, tree, kept_set, cache)
+    manifest.write(boot, kept_set, host.now())
+    sync_file_system(tree)
+    sync_file_system(boot)
+    _replace_trees(tree, final_tree)
+    _replace_boot_files(boot, final_boot)
+
+
+def _link_or_copy_boot_files(host: Host, sources: Sources, boot: Path, cache: Cache) -> None:
+    names = (KERNEL, *initrd_names(len(sources.initrds)))
+    files = [*zip((sources.kernel, *sources.initrds), names, strict=True)]
+    files += [(sources.devicetree, DEVICETREE)] if sources.devicetree else []
+    # /boot/vmlinuz may be a symbolic link: the file itself is kept.
+    pairs = [(host.path(source).resolve(strict=True), boot / name) for source, name in files]
+    linked = 1 if overwrites_initrds(host) else len(pairs)
+    refused = [pair for pair in pairs[:linked] if not link_file(*pair, cache)]
+    copy_files(host, boot_sets(host), [*refused, *pairs[linked:]])
+
+
+def _replace_trees(draft: Path, final: Path) -> None:
+    """Rename finished trees into place. `_delete_drafts` deletes the damaged ones."""
+    damaged = final.with_name(f".{final.name}{_DAMAGED}")
+    if final.exists():
+        final.rename(damaged)  # `_delete_drafts` undoes this if the next rename does not happen
+    draft.rename(final)
+    sync_folder(final.parent)
+
+
+def _replace_boot_files(draft: Path, final: Path) -> None:
+    """Rename the files for the boot loader into place; one by one if the folder exists.
+
+    The menu may name them already, so none is missing at any time. A power cut may leave new files
+    next to old ones: each is intact, or its hash shows that it is damaged.
+    """
+    try:
+        before = paths_of(final)
+    except OSError:  # missing or unlistable: either way no boot loader finds files in it
+        if final.exists():
+            final.rename(final.with_name(f".{final.name}{_DAMAGED}"))
+        draft.rename(final)
+        sync_folder(final.parent)
+        return
+    names = sorted(paths_of(draft), key=lambda name: name == manifest.NAME)
+    for name in names:
+        (draft / name).replace(final / name)
+    sync_folder(final)
+    for name in set(before).difference(names):
+        (final / name).unlink()
+
+
+def _rename_to_draft(final: Path) -> Path:
+    """Rename a folder to a draft, which `_delete_drafts` deletes if its removal is interrupted."""
+    draft = final.rename(draft_of(final))
+    sync_folder(final.parent)
+    return draft
+
+
+def finish_interrupted(host: Host) -> None:
+    """Clean up after a `keep` or `drop` that a power cut interrupted. Raises `VaultError`."""
+    with errors_as(VaultError):
+        _delete_drafts(host)
+
+
+def _delete_drafts(host: Host) -> None:
+    """Delete what an interrupted `keep` or `drop` left, but not the only copy of a tree.
+
+    A draft that cannot be deleted is left, and blocks nothing. An empty vault is deleted too:
+    `keep` creates its folders again.
+    """
+    for damaged in host.path(KEPT_FIRMWARE).glob(f".*{_DAMAGED}"):
+        final = damaged.with_name(damaged.name[1 : -len(_DAMAGED)])
+        # It was never replaced, and its intact files may exist nowhere else.
+        if not final.exists():
+            damaged.rename(final)
+            sync_folder(final.parent)
+    for root in (boot_sets(host), KEPT_FIRMWARE):
+        for draft in host.path(root).glob(".*.draft"):
+            shutil.rmtree(draft, ignore_errors=True)
+        remove_if_empty(host.path(root))

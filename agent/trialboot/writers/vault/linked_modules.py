@@ -1,0 +1,120 @@
+"""Keeps the modules that the links in a module tree point to (`host.module_links`).
+
+Earlier releases kept the links as they were, and their text was part of the boot set's identity.
+Such a boot set keeps its name. Its modules are added to it, and the manifest has their identity.
+"""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from trialboot.core.boot_set import BootSet, Fingerprint
+from trialboot.core.errors import VaultError
+from trialboot.core.facts import Unknown
+from trialboot.core.file_tree import Tree, tree_identity
+from trialboot.host.bind_mounts import MODULES
+from trialboot.host.door import Host
+from trialboot.host.files import errors_as
+from trialboot.host.hashes import MODULE_ENDINGS, Cache, read_tree
+from trialboot.host.module_links import linked_modules, with_linked
+from trialboot.host.trees import link_file
+from trialboot.loaders.menu_files import KEPT_FIRMWARE
+from trialboot.writers.vault import manifest
+from trialboot.writers.vault.layout import copy_files, modules_folder, sync_file_system
+from trialboot.writers.vault.parts import boot_folder, read_manifest
+
+_STAGED: Final = ".linked-module"
+"""The temporary name of a module. It is next to the kept tree, so that it is never part of it."""
+
+
+def identity_of(
+    host: Host, kept: Iterable[Fingerprint], release: str, tree: Tree, whole: Tree
+) -> str:
+    """Return the identity of a host's module tree, under the name by which it may be kept.
+
+    `whole` is `tree` with its links replaced by the modules that they point to.
+    """
+    by_text, identity = tree_identity(tree), tree_identity(whole)
+    manifests = (read_manifest(host, fingerprint) for fingerprint in kept)
+    same_text = [
+        each.module_files
+        for each in manifests
+        if not isinstance(each, Unknown)
+        and (each.boot_set.release, each.boot_set.modules) == (release, by_text)
+    ]
+    # While no manifest records the linked modules, nothing shows that they have changed.
+    is_kept = identity in same_text or (same_text and not any(same_text))
+    return by_text if is_kept else identity
+
+
+def is_tree_of(host: Host, boot_set: BootSet, folder: str, cache: Cache) -> bool:
+    """Return whether a folder has the modules of a boot set. Raises `OSError`."""
+    tree = read_tree(host.path(folder), cache=cache, endings=MODULE_ENDINGS)
+    added = _recorded_identity(host, boot_set)
+    if tree_identity(with_linked(host, folder, tree, cache)) in {boot_set.modules, added}:
+        return True
+    return not added and tree_identity(tree) == boot_set.modules
+
+
+def damage_of(host: Host, boot_set: BootSet, kept: Tree) -> str:
+    """Return why kept modules must be repaired; empty if they are intact."""
+    linked = linked_modules(host, f"{MODULES}/{boot_set.release}", kept)
+    bare = next((name for name, place in linked.items() if place), "")
+    if bare:
+        return f"the kept {bare} is only a link to a module of another kernel"
+    identity = tree_identity(kept)
+    is_whole = identity == boot_set.modules or identity == _recorded_identity(host, boot_set)
+    return "" if is_whole else "the kept modules have changed since they were kept"
+
+
+def fill_draft(host: Host, boot_set: BootSet, source: str, draft: Path, cache: Cache) -> str:
+    """Replace the links in a draft of the module tree `source` by their modules.
+
+    Returns what the manifest must have as `module_files`. Raises `VaultRoomError`, `OSError`.
+    """
+    tree = read_tree(draft, cache=cache, endings=MODULE_ENDINGS)
+    if tree_identity(tree) == boot_set.modules:
+        return ""
+    _replace_links(host, draft, linked_modules(host, source, tree), cache)
+    added = _recorded_identity(host, boot_set)
+    return added if tree_identity(with_linked(host, source, tree, cache)) == added else ""
+
+
+def add_linked(host: Host, boot_set: BootSet, cache: Cache) -> None:
+    """Add to a kept boot set the modules to which it has only links. Raises `VaultError`."""
+    folder, used = modules_folder(host, boot_set), f"{MODULES}/{boot_set.release}"
+    kept = read_manifest(host, boot_set.fingerprint)
+    if isinstance(kept, Unknown) or not folder.is_dir():
+        return
+    with errors_as(VaultError):
+        tree = read_tree(folder, cache=cache, endings=MODULE_ENDINGS)
+        linked = linked_modules(host, used, tree)
+        if not any(linked.values()):
+            return
+        # The manifest first: until the modules are added, the tree still matches its old identity.
+        whole = tree_identity(with_linked(host, used, tree, cache))
+        boot = boot_folder(host, boot_set.fingerprint)
+        manifest.write(boot, replace(kept, module_files=whole), host.now())
+        _replace_links(host, folder, linked, cache)
+        sync_file_system(folder)
+
+
+def _recorded_identity(host: Host, boot_set: BootSet) -> str:
+    kept = read_manifest(host, boot_set.fingerprint)
+    return "" if isinstance(kept, Unknown) else kept.module_files
+
+
+def _replace_links(
+    host: Host, folder: Path, linked: Mapping[str, Path | None], cache: Cache
+) -> None:
+    staged = folder.parents[1] / _STAGED
+    for name, place in linked.items():
+        if place is None:
+            (folder / name).unlink()
+            continue
+        staged.unlink(missing_ok=True)
+        module = place.resolve(strict=True)
+        if not link_file(module, staged, cache):
+            copy_files(host, KEPT_FIRMWARE, [(module, staged)])
+        staged.replace(folder / name)

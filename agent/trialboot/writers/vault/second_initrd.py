@@ -1,0 +1,74 @@
+"""Writes the second initrd of a kept boot set, which mounts its firmware and modules at boot.
+
+It is compressed. systemd-boot concatenates initrds without padding, and the kernel finds a plain
+archive only at a multiple of four bytes, but a compressed one anywhere (init/initramfs.c). Older
+versions wrote plain ones.
+"""
+
+import gzip
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from trialboot.core.boot_set import Fingerprint
+from trialboot.core.errors import VaultError
+from trialboot.core.facts import Unknown
+from trialboot.core.formats.newc import archive
+from trialboot.host.door import Host
+from trialboot.host.files import errors_as, write_durably
+from trialboot.host.hashes import file_sha256
+from trialboot.host.trees import paths_of
+from trialboot.writers.vault import manifest
+from trialboot.writers.vault.layout import initrd_names
+from trialboot.writers.vault.parts import SECOND, boot_folder, read_manifest
+
+INITRAMFS: Final = "/usr/lib/trialboot/initramfs"
+"""The files of the second initrd (packaging/initramfs)."""
+_DRACUT_HOOKS: Final = ("usr/lib/dracut/hooks/", "var/lib/dracut/hooks/")
+"""Where dracut looks for hooks: up to release 101 in the first folder, from 110 on in the second.
+In between one is a link to the other. Later releases run a hook only once if it is in both."""
+_PLAIN: Final = b"070701"
+_ALIGNMENT: Final = 4
+
+
+def write_second(host: Host, boot: Path) -> str:
+    """Write the second initrd to a folder; return its SHA-256."""
+    folder = host.path(INITRAMFS)
+    files = {
+        name: ((folder / name).stat().st_mode & 0o777, (folder / name).read_bytes())
+        for name in paths_of(folder)
+    }
+    first, second = _DRACUT_HOOKS
+    hooks = {name: file for name, file in files.items() if name.startswith(first)}
+    files |= {f"{second}{name.removeprefix(first)}": file for name, file in hooks.items()}
+    return _write(boot, archive(files))
+
+
+def is_misplaced(host: Host, fingerprint: Fingerprint) -> bool:
+    """Return whether systemd-boot puts a kept second initrd where the kernel does not find it."""
+    kept = read_manifest(host, fingerprint)
+    if isinstance(kept, Unknown) or not kept.second:
+        return False
+    folder = boot_folder(host, fingerprint)
+    before = sum((folder / name).stat().st_size for name in initrd_names(len(kept.initrds)))
+    with (folder / SECOND).open("rb") as file:
+        return before % _ALIGNMENT != 0 and file.read(len(_PLAIN)) == _PLAIN
+
+
+def compress_misplaced(host: Host, fingerprint: Fingerprint) -> None:
+    """Compress a kept second initrd that `is_misplaced`. Raises `VaultError`.
+
+    After a power cut between the two writes, the boot set counts as damaged and is kept again.
+    """
+    with errors_as(VaultError):
+        kept = read_manifest(host, fingerprint)
+        if isinstance(kept, Unknown) or not is_misplaced(host, fingerprint):
+            return
+        folder = boot_folder(host, fingerprint)
+        sha256 = _write(folder, (folder / SECOND).read_bytes())
+        manifest.write(folder, replace(kept, second=sha256), host.now())
+
+
+def _write(folder: Path, plain: bytes) -> str:
+    write_durably(folder / SECOND, gzip.compress(plain, mtime=0))
+    return file_sha256(folder / SECOND)

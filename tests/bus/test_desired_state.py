@@ -1,0 +1,160 @@
+"""The operator's own words over the bus: hold, release, roll-back, bless."""
+
+import ctypes
+from dataclasses import replace
+
+import pytest
+
+from tests.bus.conftest import AT, GOOD, NEW, OLDER, PIN, Machine, judgement, outlook, wait_for
+from tests.bus.test_daemon import EARNED, on_trial, todo
+from trialboot.core.errors import HostError
+from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
+from trialboot.core.trial.values import Condemned, Decision, Hold
+from trialboot.core.words import Outcome
+from trialboot.writers.store import RETRY_REQUEST
+
+pytestmark = pytest.mark.bus
+
+
+def test_a_held_change_is_armed_after_the_release(machine: Machine) -> None:
+    machine.remembers(Decision(trial=EARNED))
+    machine.script(snapshot=[outlook(), outlook(GOOD, NEW)])
+    machine.runs()
+    machine.ask("Hold", "freeze until Monday", "")
+    wait_for("the hold", lambda: machine.state()["hold"])
+    machine.rests()
+    assert machine.state()["phase"] == "steady"
+    assert machine.state()["hold"]["why"] == "freeze until Monday"
+    machine.ask("Release")
+    wait_for("the arming", lambda: machine.state()["phase"] == "armed")
+
+
+def test_what_was_asked_for_is_in_the_state_before_the_answer(machine: Machine) -> None:
+    machine.remembers(Decision(trial=replace(EARNED, hold=Hold(at=AT, why="freeze"))))
+    machine.script(snapshot=[outlook(GOOD, NEW), {**outlook(GOOD, NEW), "delay": 2.0}])
+    machine.runs()
+    assert machine.state()["may_reboot"]["answer"]
+    machine.ask("Release")
+    assert machine.state()["next"]["outdated"] == NOT_LOOKED_AT
+    assert machine.state()["may_reboot"]["reasons"] == [NOT_LOOKED_AT]
+    wait_for("the arming", lambda: machine.state()["phase"] == "armed")
+    machine.rests()
+    assert machine.state()["may_reboot"]["answer"]
+
+
+def test_a_hold_ends_by_itself(machine: Machine) -> None:
+    machine.remembers(Decision(trial=EARNED))
+    machine.script(snapshot=[outlook(), outlook(GOOD, NEW)])
+    machine.runs()
+    with pytest.raises(HostError, match="«tomorrow» is not a time"):
+        machine.ask("Hold", "freeze", "tomorrow")
+    machine.ask("Hold", "freeze", "2020-01-01T00:00:00+01:00")
+    wait_for("the end of the hold", lambda: machine.state()["hold"] is None)
+    wait_for("the arming", lambda: machine.state()["phase"] == "armed")
+
+
+def test_a_clock_that_is_not_right_yet_ends_no_hold(machine: Machine) -> None:
+    hold = Hold(at="2025-12-01T00:00:00Z", why="freeze", until="2025-12-02T00:00:00Z")
+    machine.remembers(Decision(trial=replace(EARNED, hold=hold)))
+    machine.write("/clock-is-free", "")
+    machine.script(snapshot=[outlook(GOOD, NEW)])
+    machine.runs()
+    assert (machine.state()["phase"], machine.state()["hold"]["why"]) == ("steady", "freeze")
+    (told,) = machine.state()["trouble"]
+    assert told.startswith("hold: it is past 2025-12-02T00:00:00Z by a clock that is not sync")
+    (machine.root / "clock-is-free").unlink()
+    machine.later(601)
+    wait_for("the arming", lambda: machine.state()["phase"] == "armed")
+    wait_for("the end of the trouble", lambda: not machine.state()["trouble"])
+    assert machine.state()["hold"] is None
+
+
+def test_a_trial_is_left_on_the_operators_word(machine: Machine) -> None:
+    on_trial(machine, Outcome.UNSURE)
+    machine.runs()
+    machine.ask("RollBack", "DNS is slow")
+    wait_for("the reboot", machine.reboots)
+    assert todo(machine.starts(PIN)[-1])[-2:] == ["Secure", "Reboot"]
+    failed = machine.decision().trial.condemned[-1]
+    assert failed.why == "rolled back by the operator: DNS is slow"
+
+
+def test_a_blessed_boot_set_goes_back_to_the_one_before(machine: Machine) -> None:
+    machine.remembers(Decision(trial=replace(EARNED, previous=OLDER.boot_set)))
+    machine.script(snapshot=[outlook()])
+    machine.runs()
+    assert machine.state()["previous"]["release"] == OLDER.boot_set.release
+    machine.ask("RollBack", "it drops packets")
+    wait_for("the reboot", machine.reboots)
+    assert machine.decision().trial.known_good == OLDER.boot_set
+
+
+def test_a_trial_that_stays_unsure_is_blessed_on_the_operators_word(machine: Machine) -> None:
+    on_trial(machine, Outcome.UNSURE)
+    machine.runs()
+    assert machine.state()["phase"] == "trial"
+    machine.ask("Bless", "I looked")
+    wait_for("the blessing", lambda: machine.state()["phase"] == "steady")
+    machine.rests()
+    assert machine.decision().trial.known_good == NEW.boot_set
+
+
+def test_what_cannot_be_done_is_refused_at_once(machine: Machine) -> None:
+    machine.remembers(Decision(trial=EARNED))
+    machine.script(snapshot=[outlook()], verify=[judgement(Outcome.SOUND)])
+    machine.runs()
+    assert "there is nothing to go back to" in machine.ask("WhyNot", ["roll-back", "no"])
+    assert "«soon» is not a time" in machine.ask("WhyNot", ["hold", "freeze", "soon"])
+    assert machine.ask("WhyNot", ["hold", "freeze", ""]) == ""
+    with pytest.raises(HostError, match="there is nothing to go back to"):
+        machine.ask("RollBack", "no")
+    with pytest.raises(HostError, match="is the known-good already"):
+        machine.ask("Bless", "yes")
+    with pytest.raises(HostError, match="nothing is held"):
+        machine.ask("Release")
+    assert machine.reboots() == []
+    assert machine.state()["hold"] is None
+
+
+def test_who_listens_on_the_bus_hears_of_each_phase(machine: Machine) -> None:
+    import dbus  # noqa: PLC0415  only here: what has no bus is skipped before
+    from dbus.mainloop.glib import DBusGMainLoop  # noqa: PLC0415  as above
+
+    connection = dbus.bus.BusConnection(machine.address, mainloop=DBusGMainLoop())
+    heard: list[str] = []
+    connection.add_signal_receiver(
+        lambda phase, meaning: heard.append(f"{phase}: {meaning}"),
+        signal_name="PhaseChanged",
+        dbus_interface="org.trialboot1.Manager",
+    )
+    on_trial(machine, Outcome.SOUND)
+    machine.runs()
+    glib = ctypes.CDLL("libglib-2.0.so.0")
+    glib.g_main_context_iteration.argtypes = (ctypes.c_void_p, ctypes.c_int)
+
+    def both() -> bool:
+        while glib.g_main_context_iteration(None, 0):
+            pass
+        return len(heard) > 2
+
+    wait_for("the signals", both)
+    connection.close()
+    assert heard == [
+        "armed: the next boot is a trial",
+        "trial: this boot is on trial",
+        "steady: no trial runs",
+    ]
+
+
+def test_retry_that_kubectl_requested_arms_the_failed_change_again(machine: Machine) -> None:
+    new = NEW.boot_set
+    failed = Condemned(fingerprint=new.fingerprint, release=new.release, why="worse", at=AT)
+    machine.remembers(Decision(trial=replace(EARNED, condemned=(failed,))))
+    machine.configure('mode = "armed"\n')
+    machine.script(snapshot=[outlook(GOOD, NEW)], node=[{"deliver": True}])
+    machine.runs()
+    assert machine.state()["phase"] == "steady"
+    machine.write(RETRY_REQUEST, "as the node worker leaves it")
+    machine.ask("LookAtNode")
+    wait_for("the arming", lambda: machine.state()["phase"] == "armed")
+    assert not (machine.root / RETRY_REQUEST.lstrip("/")).exists()

@@ -1,0 +1,182 @@
+"""next and status have the daemon look first, and say so where it did not."""
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.fakes.folder import folder_host
+from tests.unit.cli.shell import Shell
+from tests.unit.report.test_state import NEW as CANDIDATE
+from tests.unit.report.test_state import WHOSE, WISH, outlook, state, trial
+from trialboot.cli import commands
+from trialboot.cli.refresh import PATIENCE
+from trialboot.core.errors import HostError
+from trialboot.core.gate.board import Asked, Permission
+from trialboot.core.nextboot.change import Change
+from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
+from trialboot.core.words import Answer, Area, Phase
+from trialboot.report import state_file
+from trialboot.writers.store import Delivered
+
+CHANGE = Change(area=Area.KERNEL, subject="release", before="6.1", after="6.2")
+PACKAGE_RUN = "a package run is under way (apt)"
+
+
+def ask(shell: Shell, *becomes: dict[str, Any]) -> tuple[int, float]:
+    """Ask with `next --exit-code`, while the daemon writes one state after the other.
+
+    Return the exit code, and for how many seconds it was waited.
+    """
+    shell.knows(becomes[0])
+    shell.becomes = [*becomes[1:]]
+    return shell.run("next", "--exit-code"), shell.clock.seconds
+
+
+def seen(*changes: Change, outdated: str = "") -> dict[str, Any]:
+    return state(trial(Phase.STEADY), outlook=outlook(changes=changes), outdated=outdated)
+
+
+def test_the_latest_change_is_waited_for(shell: Shell) -> None:
+    old = seen(outdated=NOT_LOOKED_AT)
+    code, waited = ask(shell, old, old, seen(CHANGE))
+    assert (code, waited < 1) == (1, True)
+    assert "kernel  6.1 → 6.2" in shell.out
+    assert "outdated" not in shell.out
+    assert shell.err.splitlines() == ["waiting: the next boot is being looked at"]
+
+
+def test_the_first_look_of_a_daemon_that_has_just_started_is_waited_for(shell: Shell) -> None:
+    started = {**seen(), "next": None}
+    code, waited = ask(shell, started, started, seen(CHANGE))
+    assert (code, waited < 1) == (1, True)
+    assert "kernel  6.1 → 6.2" in shell.out
+
+
+def test_a_look_that_does_not_come_is_told(shell: Shell) -> None:
+    code, waited = ask(shell, seen(outdated=NOT_LOOKED_AT))
+    assert (code, round(waited)) == (2, 60)
+    assert shell.out.startswith("OUTDATED: ")
+    assert NOT_LOOKED_AT in shell.out
+
+
+def test_a_package_run_is_not_waited_for(shell: Shell) -> None:
+    assert ask(shell, seen(outdated=PACKAGE_RUN)) == (2, 0)
+    assert shell.out.startswith("OUTDATED: ")
+    assert PACKAGE_RUN in shell.out
+
+
+def test_status_tells_it_beside_the_next_boot(shell: Shell) -> None:
+    shell.knows(seen(outdated=PACKAGE_RUN))
+    assert shell.run("status") == 0
+    lines = shell.out.splitlines()
+    first = next(number for number, line in enumerate(lines) if "next boot  " in line)
+    assert lines[first + 1].strip() == f"not up to date: {PACKAGE_RUN}"
+
+
+def test_the_fleet_is_asked_by_now_whether_a_reboot_tries_what_waits(tmp_path: Path) -> None:
+    """Who reboots nodes asks this first, and no more often than once an hour."""
+    clock, armed = folder_host(tmp_path), trial(Phase.ARMED, candidate=CANDIDATE)
+
+    def answer(at: str, *, go: bool) -> None:
+        permission = Permission(
+            answer=Answer.GO if go else Answer.WAIT, why="another node tries it first"
+        )
+        view = {
+            "asked": Asked(at=at, permission=permission),
+            "no_permission": "" if go else permission.why,
+        }
+        found = state(armed, outlook=outlook(changes=(CHANGE,)), is_member=True, **view)
+        state_file.write_state(clock, found)
+
+    def call(*words: object, **_options: object) -> None:
+        assert words[3] == "LookAtBoard"
+        answer("2026-01-01T12:00:01Z", go=True)
+
+    answer("2026-01-01T11:50:00Z", go=False)
+    assert commands.main(["next", "--exit-code"], folder_host(tmp_path, call=call)) == 1
+
+
+# --- status: when the Node object was seen -------------------------------------------------------
+
+
+OLD, NEW = "2026-01-01T11:50:00Z", "2026-01-01T12:00:01Z"  # the folder's clock begins at noon
+CORDONED = Delivered(desired=WISH, cordoned=True, foreign=True, whose=WHOSE)
+FREE = replace(CORDONED, cordoned=False, foreign=False, whose="")
+
+
+class Desk(Shell):
+    """A daemon that looks when it is asked, unless its API server is away."""
+
+    def __init__(self, root: Path, seen_at: str, *, waiting: bool = False) -> None:
+        super().__init__(root)
+        self.answers = True
+        self.sees(CORDONED, seen_at, waiting=waiting)
+
+    def sees(self, delivered: Delivered, seen_at: str, *, waiting: bool = False) -> None:
+        view = {"delivered": delivered, "node_seen_at": seen_at, "waiting": waiting}
+        self.knows(state(trial(Phase.STEADY), **view))
+
+    def _call(self, *words: object, **_options: object) -> None:
+        super()._call(*words)
+        if self.answers:
+            self.sees(FREE, NEW)
+
+    def status(self, *options: str) -> float:
+        """Run the command; return for how many seconds it has waited."""
+        began = self.clock.seconds
+        assert self.run("status", *options) == 0
+        return self.clock.seconds - began
+
+
+def test_a_cordon_that_is_gone_is_not_told_any_more(tmp_path: Path) -> None:
+    desk = Desk(tmp_path, OLD)
+    assert desk.status() < 1
+    assert desk.asked == ["LookAtNode"]
+    assert "cluster     not cordoned" in desk.out
+
+
+def test_whose_turn_it_is_is_asked_for_where_a_change_waits(tmp_path: Path) -> None:
+    desk = Desk(tmp_path, "")
+    asked = Asked(at=OLD, permission=Permission(answer=Answer.GO, why="this node tries it first"))
+    view = {"asked": asked, "is_member": True}
+    for phase, asks in ((Phase.ARMED, ["LookAtBoard"]), (Phase.STEADY, [])):
+        desk.calls.clear()
+        armed = trial(phase, candidate=CANDIDATE)
+        desk.knows(state(armed, **view))
+        desk.status()
+        assert desk.asked == asks
+
+
+def test_an_api_server_that_is_away_costs_seconds(tmp_path: Path) -> None:
+    desk = Desk(tmp_path, OLD)
+    desk.answers = False
+    assert PATIENCE <= desk.status() < PATIENCE + 1
+    assert "cordoned by kubectl-cordon" in desk.out
+    assert "seen 01-01 11:50 UTC" in desk.out
+
+
+def test_who_may_not_ask_reads_what_was_seen(tmp_path: Path) -> None:
+    desk = Desk(tmp_path, OLD)
+    desk.broken = HostError("Rejected send message")
+    assert desk.status() == 0
+    assert "seen 01-01 11:50 UTC" in desk.out
+
+
+@pytest.mark.parametrize(
+    ("seen_at", "waiting", "options"),
+    [
+        ("2026-01-01T11:59:30Z", False, ()),
+        ("", False, ()),
+        (OLD, True, ()),
+        (OLD, False, ("--json",)),
+        (OLD, False, ("--short",)),
+    ],
+    ids=["seen just now", "no cluster", "the daemon tries already", "for a program", "short"],
+)
+def test_what_needs_no_look_gets_none(
+    tmp_path: Path, seen_at: str, options: tuple[str, ...], *, waiting: bool
+) -> None:
+    desk = Desk(tmp_path, seen_at, waiting=waiting)
+    assert (desk.status(*options), desk.asked) == (0, [])

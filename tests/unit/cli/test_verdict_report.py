@@ -1,0 +1,81 @@
+"""A verdict is told check by check, and a contract by the lines that its amendments name."""
+
+from tests.unit.core.verify.samples import contract
+from tests.unit.report.shown import lines_of
+from trialboot.cli.verdict_report import contract_lines, verdict_screen
+from trialboot.core.facts import Unknown
+from trialboot.core.verify.contract import Amendments
+from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
+from trialboot.core.words import Outcome
+
+ROLES = Check(
+    name="roles", answer=CheckAnswer.FAIL, reasons=("cil_x is missing",), notes=("new y",)
+)
+RULES = Check(name="rules", answer=CheckAnswer.PASS)
+PODS = Check(name="pods", answer=CheckAnswer.NO_VERDICT, reasons=("links: EPERM",))
+
+
+def test_each_check_is_told_with_its_answer_reasons_and_notes() -> None:
+    verdict = Verdict(
+        outcome=Outcome.WORSE,
+        reasons=("cil_x is missing",),
+        checks=(ROLES, RULES, PODS),
+        evidence=("module vxlan was loaded and is not",),
+    )
+    assert lines_of(verdict_screen(verdict, verbose=True)) == [
+        "WORSE: 1 of 3 checks failed",
+        "roles FAIL cil_x is missing",
+        "note: new y",
+        "pods open links: EPERM",
+        "rules pass",
+        "evidence module vxlan was loaded and is not",
+    ]
+    assert "note: new y" not in lines_of(verdict_screen(verdict))
+
+
+def test_a_reason_that_is_no_checks_own_stands_on_top() -> None:
+    verdict = Verdict(
+        outcome=Outcome.UNSURE, reasons=("not the same long enough",), checks=(RULES,)
+    )
+    assert lines_of(verdict_screen(verdict))[1] == "reason not the same long enough"
+
+
+def test_a_contract_is_told_line_by_line_with_what_the_operator_says_of_each() -> None:
+    said = Amendments(
+        pin=("role: cgroup:root|*",), ignore=("remote routes: *",), add=("link: wg0",)
+    )
+    assert contract_lines(contract(), said) == [
+        "learned 2026-01-01T00:00:00Z in boot boot-0, kernel 6.1-old",
+        "CNI: no configuration seen",
+        "role: cgroup:root|cgroup|inet4_connect|cil_sock4_connect  (pinned)",
+        "role: dev:eth0|skb|ingress|cil_from_netdev",
+        "pods: lxc*|skb|ingress|cil_from_container: on 5",
+        "link: eth0",
+        "route: default via 10.0.0.1 dev eth0 table 254",
+        "remote routes: IPv4 protocol 12: 1  (ignored)",
+        "rule: from all fwmark 0x200/0xf00 lookup 2004",
+        "sysctl: net.ipv4.ip_forward = 1",
+        "link: wg0  (added)",
+    ]
+
+
+def test_what_answered_pings_is_printed_as_lines_that_can_be_ignored() -> None:
+    reached = ("gateway", "ping api IPv4 connects", "ping dns IPv4 from any pod")
+    amendments = Amendments(ignore=("reach: cluster DNS over IPv4",))
+    assert contract_lines(contract(), amendments, reached)[-2:] == [
+        "reach: API Service over IPv4: connects",
+        "reach: cluster DNS over IPv4: from any pod  (ignored)",
+    ]
+    lost = contract_lines(contract(), amendments, Unknown("torn"))
+    assert lost[-1] == "What answered this node's pings cannot be read: torn."
+
+
+def test_what_was_not_learned_or_cannot_be_read_is_said() -> None:
+    assert contract_lines(None, Amendments())[0].startswith("Nothing was learned yet")
+    locked = Unknown("contracts.json: [Errno 13] Permission denied: 'contracts.json'")
+    assert contract_lines(locked, Amendments()) == [
+        "Only root may read the contract: run it with sudo."
+    ]
+    told = contract_lines(Unknown("contracts.json: not JSON"), Amendments())
+    assert told[0] == "The contract cannot be read: contracts.json: not JSON."
+    assert "--forget" in told[1]

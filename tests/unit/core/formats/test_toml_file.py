@@ -1,0 +1,166 @@
+"""TOML as people save it is parsed, and each mistake is told with its line."""
+
+import sys
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from trialboot.core.errors import ConfigError
+from trialboot.core.formats import toml_file
+
+if sys.version_info >= (3, 11):
+    import tomllib
+else:
+    import tomli as tomllib
+
+MARK = b"\xef\xbb\xbf"
+SPREAD = """# [no.section]
+top = "[" # ]
+
+[one]
+text = \"\"\"
+[not.a.section]
+key = 1
+\"\"\"\"
+raw = '''
+]'''
+list = [
+    "first", # ]
+    'second',
+]
+deep.er = { in = 1 }
+
+[[two.many]]
+key = '['
+nested = [
+    ["[", []],
+    1,
+]
+after = 1
+"""
+
+
+def wrong(text):
+    raw = text if isinstance(text, bytes) else text.encode()
+    return [(each.line, each.why) for each in toml_file.parse_document(raw).mistakes]
+
+
+@pytest.mark.parametrize(
+    "raw",
+    [
+        b'a = "x"\nb = 1\n',
+        MARK + b'a = "x"\nb = 1\n',
+        b'a = "x"\r\nb = 1\r\n',
+        b'a = "x"\rb = 1\r',
+        b'a = "x"\r\nb = 1\n',
+        b'\ta\t=\t"x"\t\nb = 1',
+        b'a = "x" # caf\xe9\nb = 1',
+    ],
+)
+def test_a_file_says_the_same_however_it_was_saved(raw):
+    document = toml_file.parse_document(raw)
+    assert (document.table, document.mistakes) == ({"a": "x", "b": 1}, ())
+
+
+@pytest.mark.parametrize(
+    "raw", [b"# caf\xe9\r\nb = 1\r\n", MARK + b"a = 1\n", b"a = 1\n", b"", b"a\n\xff\n"]
+)
+def test_a_text_is_encoded_as_its_file_was(raw):
+    assert toml_file.encode(toml_file.decode(raw), raw) == raw
+
+
+def test_the_line_of_each_key_and_item_is_known():
+    document = toml_file.parse_document(SPREAD.encode())
+    assert document.mistakes == ()
+    lines = {
+        ("top",): 2,
+        ("one",): 4,
+        ("one", "text"): 5,
+        ("one", "raw"): 9,
+        ("one", "list"): 11,
+        ("one", "deep", "er", "in"): 15,
+        ("two",): 17,
+        ("two", "many", "key"): 18,
+        ("two", "many", "after"): 23,
+    }
+    assert {key: document.line_of(key) for key in lines} == lines
+    assert document.line_of(("one", "list"), "second") == 13
+    assert document.line_of(("one", "list"), "seco") == 13
+    assert document.line_of(("one", "list"), "third") == 11
+
+
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be"])
+def test_utf_16_is_told(encoding):
+    told = [(1, "this file is in UTF-16, or damaged: save it as UTF-8")]
+    assert wrong('mode = "armed"'.encode(encoding)) == told
+
+
+def test_a_file_that_nobody_has_written_by_hand_is_refused_at_once():
+    row = b"a = b\n"
+    assert wrong(row * 30_000) == [
+        (1, "this file has more than 128 KiB: too large for a configuration")
+    ]
+    assert wrong(b"# comment\n" * 13_000) == []
+
+
+def test_a_value_in_another_code_page_is_told_and_a_comment_is_not():
+    told = "a value is misread: this is not in UTF-8; save the file as UTF-8"
+    assert wrong(b'a = 1 # \xe9\nb = "\xe9"\n') == [(2, told)]
+    broken = "Invalid value: this is not in UTF-8; save the file as UTF-8"
+    assert wrong(b"a = \xe9\n") == [(1, broken)]
+
+
+@pytest.mark.parametrize(
+    ("text", "told"),
+    [
+        ("a = 1\nmode: armed\n", (2, "Expected '=' after a key in a key/value pair: write ")),
+        ("[a\nb = 1\n", (1, "Expected ']' at the end of a table declaration: write [a]")),
+        ("```toml\na = 1\n", (1, "Invalid statement: write KEY = VALUE, and # before a comment")),
+        ("a = 1\na = 2", (2, "Cannot overwrite a value: this is in the file twice")),
+        (
+            "[a]\nb = 1\n[a]\nb = 1\n",
+            (3, "Cannot declare ('a',) twice: this is in the file twice"),
+        ),
+        ("a = [\n1,\n2\n3]\n", (4, "Unclosed array, in what begins in line 1")),
+        ("\na = [\n1,\n", (2, "Invalid value")),
+        (f"a = 1\nb = {'9' * 5000}\n", (2, "Exceeds the limit")),
+        ("]\n", (1, "Invalid statement")),
+    ],
+)
+def test_what_is_no_toml_is_told_with_its_line_and_the_right_form(text, told):
+    (found,) = wrong(text)
+    assert found[0] == told[0]
+    assert found[1].startswith(told[1])
+
+
+def test_what_follows_a_mistake_is_read():
+    text = "a: 1\nthis is prose\n[b\nc = 2\n[b]\nc = 3\n[d]\ne = 4\n"
+    document = toml_file.parse_document(text.encode())
+    assert document.table == {"a": 1, "b": {"c": 2}, "d": {"e": 4}}
+    assert [each.line for each in document.mistakes] == [1, 2, 3, 5]
+    assert document.line_of(("d", "e")) == 8
+
+
+def test_the_search_for_mistakes_ends():
+    document = toml_file.parse_document(b"x\n" * 1000)
+    assert (len(document.mistakes), document.table) == (20, {})
+
+
+def test_the_first_mistake_is_an_error_that_counts_the_others():
+    toml_file.refuse("/file", [])
+    with pytest.raises(ConfigError, match=r"^/file:3: why$"):
+        toml_file.refuse("/file", [toml_file.Mistake(3, "why")])
+    with pytest.raises(
+        ConfigError, match=r"^/file:3: why \(1 more: «trialboot config --check»\)$"
+    ):
+        toml_file.refuse("/file", [toml_file.Mistake(3, "why"), toml_file.Mistake(4, "too")])
+
+
+@given(st.binary() | st.text(alphabet="[]{}=\"'#\\\n a1.,").map(str.encode))
+def test_any_file_is_parsed_as_the_library_does_or_has_a_mistake(raw):
+    document = toml_file.parse_document(raw)
+    if not document.mistakes:
+        assert document.table == tomllib.loads(toml_file.decode(raw))
+        for key in document.table:
+            assert 1 <= document.line_of((key,)) <= document.text.count("\n") + 1

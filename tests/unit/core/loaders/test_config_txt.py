@@ -1,0 +1,102 @@
+"""config.txt as the firmware of a Raspberry Pi reads it."""
+
+from dataclasses import replace
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from trialboot.core.facts import Unknown
+from trialboot.core.loaders.booted_entry import entries_of
+from trialboot.core.loaders.config_txt import PiBoot, parse_config_txt
+from trialboot.core.loaders.menu import Menu, MenuEntry
+
+PI4 = "Raspberry Pi 4 Model B Rev 1.4"
+PI5 = "Raspberry Pi 5 Model B Rev 1.0"
+UBUNTU = """\
+[all]
+kernel=vmlinuz
+cmdline=cmdline.txt
+initramfs initrd.img followkernel
+
+[pi4]
+max_framebuffers=2
+
+[all]
+dtparam=audio=on
+"""
+RASPBERRY_PI_OS = "# comment\ncamera_auto_detect=1\nauto_initramfs=1\narm_64bit=1\n[cm5]\na=b\n"
+
+
+def test_ubuntus_file_names_kernel_and_initramfs():
+    found = parse_config_txt(UBUNTU, PI4)
+    assert found == PiBoot(kernels=("vmlinuz",), initramfs=("initrd.img",), has_own=True)
+
+
+@pytest.mark.parametrize(
+    ("model", "kernels", "initramfs"),
+    [
+        (PI4, ("kernel8.img",), ("initramfs8",)),
+        (PI5, ("kernel_2712.img", "kernel8.img"), ("initramfs_2712", "initramfs8")),
+    ],
+)
+def test_without_names_the_board_decides(model, kernels, initramfs):
+    found = parse_config_txt(RASPBERRY_PI_OS, model)
+    assert found == PiBoot(kernels=kernels, initramfs=initramfs)
+    assert parse_config_txt("", model) == PiBoot(kernels=kernels)
+
+
+@pytest.mark.parametrize(
+    ("text", "kernel"),
+    [
+        ("kernel=a\n[pi4]\nkernel=b\n", "b"),
+        ("kernel=a\n[pi5]\nkernel=b\n", "a"),
+        ("kernel=a\n[pi5]\n[pi4]\nkernel=b\n", "b"),
+        ("kernel=a\n[pi5]\nkernel=b\n[all]\nkernel=c\n", "c"),
+        ("kernel=a\n[none]\nkernel=b\n", "a"),
+        ("kernel=a\n[none]\n[pi4]\nkernel=b\n", "a"),
+        ("kernel=a\n[tryboot]\nkernel=b\n[all]\n", "a"),
+        ("kernel=a\n[EDID=x]\nhdmi_mode=4\n", "a"),
+        ("kernel=a\n[gpio4=1]\n[none]\nkernel=b\n", "a"),
+    ],
+)
+def test_sections_count_for_their_boards(text, kernel):
+    found = parse_config_txt(text, PI4)
+    assert (found.kernels, found.doubt) == ((kernel,), "")
+
+
+@pytest.mark.parametrize(
+    ("text", "model", "why"),
+    [
+        (
+            "[gpio4=1]\nkernel=b\nkernel=c\n",
+            PI4,
+            "only the boot decides whether «kernel=b» counts",
+        ),
+        ("[pi4]\nkernel=b\n", "Another board", "only the boot decides whether «kernel=b» counts"),
+        ("include more.txt\ninclude x\n", PI4, "what «include more.txt» adds is not read yet"),
+    ],
+)
+def test_what_is_not_known_is_in_doubt(text, model, why):
+    assert parse_config_txt(text, model).doubt == why
+
+
+def test_of_several_models_the_longest_name_fits():
+    text = "[cm4]\nos_prefix=cm/\n[cm4s]\nos_prefix=cms/\n[pi400]\ncmdline=line.txt\n"
+    assert parse_config_txt(text, "Raspberry Pi Compute Module 4S Rev 1.0").prefix == "cms/"
+    assert parse_config_txt(text, "Raspberry Pi Compute Module 4 Rev 1.0").prefix == "cm/"
+    assert parse_config_txt(text, "Raspberry Pi 400 Rev 1.0").command_line == "line.txt"
+
+
+def test_the_firmware_adds_words_to_the_command_line():
+    entry = MenuEntry(id="config.txt", title="", place=(0,), arguments="root=a ro")
+    menu = Menu(entries=(entry,), default_spec="config.txt", loader="config.txt", adds_words=True)
+    assert entries_of(menu, "coherent_pool=1M root=a ro") == ("config.txt",)
+    assert isinstance(entries_of(menu, "root=b ro"), Unknown)
+    by_try = replace(menu, booted="tryboot.txt")
+    assert entries_of(by_try, "root=a ro") == Unknown("this boot was started by tryboot.txt")
+
+
+@given(st.text(max_size=300))
+def test_any_text_boots_something(text):
+    assert parse_config_txt(text, PI5).kernels

@@ -1,0 +1,201 @@
+"""Where GRUB goes on reading: with the scripts that distributions write to the ESP, and others."""
+
+import pytest
+
+from tests.unit.answers import known
+from trialboot.core.facts import Unknown
+from trialboot.core.loaders.grub_image import BuiltIn
+from trialboot.core.loaders.grub_start import (
+    FILE,
+    LABEL,
+    PARTITION,
+    STARTED_FROM,
+    UUID,
+    Followed,
+    MenuPlace,
+    MenuStep,
+    first_steps,
+    follow,
+)
+
+ID = "5f0c6b3e-1111-2222-3333-444455556666"
+FOLDER = "/EFI/debian"
+DEBIAN = f"""\
+search.fs_uuid {ID} root hd0,gpt2
+set prefix=($root)'/boot/grub'
+configfile $prefix/grub.cfg
+"""
+FEDORA = f"""\
+search --no-floppy --root-dev-only --fs-uuid --set=dev {ID}
+set prefix=($dev)/grub2
+export $prefix
+configfile $prefix/grub.cfg
+"""
+OPENSUSE = f"""\
+set btrfs_relative_path="yes"
+search --fs-uuid --set=root {ID}
+set prefix=(${{root}})/boot/grub2
+source "${{prefix}}/grub.cfg"
+"""
+BY_BOOTUPD = """\
+if [ -f ${config_directory}/bootuuid.cfg ]; then
+  source ${config_directory}/bootuuid.cfg
+fi
+if [ -n "${BOOT_UUID}" ]; then
+  search --fs-uuid "${BOOT_UUID}" --set prefix --no-floppy
+else
+  search --label boot --set prefix --no-floppy
+fi
+if [ -d ($prefix)/grub2 ]; then
+  set prefix=($prefix)/grub2
+  configfile $prefix/grub.cfg
+else
+  set prefix=($prefix)/boot/grub2
+  configfile $prefix/grub.cfg
+fi
+boot
+"""
+LOAD = f"search.fs_uuid {ID} root hd0,gpt2\nset prefix=($root)'/boot/grub'\n"
+ENTRY = "menuentry a { linux /vmlinuz }\n"
+
+
+def nothing(_):
+    return None
+
+
+def followed(text, **files):
+    return follow(text, FOLDER, {f"{FOLDER}/{n}.cfg": text for n, text in files.items()}.get)
+
+
+def steps(text, **files):
+    found = known(followed(text, **files))
+    return found.steps
+
+
+def uuid(path):
+    return MenuPlace(UUID, ID, path)
+
+
+def on_esp(path):
+    return MenuPlace(STARTED_FROM, "", path)
+
+
+# --- scripts on the ESP -------------------------------------------------------------------------
+
+
+def test_each_distribution_leads_to_its_own_menu():
+    for text, folder in ((DEBIAN, "/boot/grub"), (FEDORA, "/grub2"), (OPENSUSE, "/boot/grub2")):
+        there = MenuStep(uuid(f"{folder}/grub.cfg"))
+        assert followed(text) == Followed((there,), has_menu=False)
+
+
+def test_a_file_beside_the_script_may_tell_the_uuid():
+    both = (
+        MenuStep(uuid("/grub2/grub.cfg"), perhaps=True),
+        MenuStep(uuid("/boot/grub2/grub.cfg"), perhaps=True),
+    )
+    assert steps(BY_BOOTUPD, bootuuid=f'set BOOT_UUID="{ID}"\n') == both
+    by_label = tuple(
+        MenuStep(place._replace(by=LABEL, name="boot"), perhaps=True) for place, _ in both
+    )
+    assert steps(BY_BOOTUPD) == by_label
+
+
+def test_a_whole_menu_is_told_from_a_script_that_leads_on():
+    assert followed(ENTRY) == Followed((), has_menu=True)
+    assert followed("blscfg\n") == Followed((), has_menu=True)
+    assert followed("# nothing\n") == Followed((), has_menu=False)
+
+
+@pytest.mark.parametrize(
+    ("search", "place"),
+    [
+        (f"search -u {ID}", on_esp("/grub.cfg")),  # it only prints
+        (f"search --set -u {ID}", uuid("/grub.cfg")),
+        (f"search -s root -u {ID}", uuid("/grub.cfg")),
+        (f"search -u --set=root --hint hd0,gpt2 --hint-efi hd1 {ID}", uuid("/grub.cfg")),
+        ("search -l --set=root boot", MenuPlace(LABEL, "boot", "/grub.cfg")),
+        ("search --file --set /.disk/info", MenuPlace(FILE, "/.disk/info", "/grub.cfg")),
+        ("search.fs_label boot root", MenuPlace(LABEL, "boot", "/grub.cfg")),
+        ("search.file /x root", MenuPlace(FILE, "/x", "/grub.cfg")),
+        ("search --fs-uuid --set=other a", on_esp("/grub.cfg")),
+        ("true", on_esp("/grub.cfg")),
+    ],
+)
+def test_a_path_without_a_device_is_on_what_was_found_last(search, place):
+    assert steps(f"{search}\nconfigfile /grub.cfg\n") == (MenuStep(place),)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "search --set=root something\nconfigfile /grub.cfg\n",
+        "search -u --set=root $grub_cpu\nconfigfile /grub.cfg\n",
+        "search.fs_uuid\nset root=hd0,gpt2\nconfigfile /grub.cfg\n",
+        "configfile (lvm/vg-boot)/grub.cfg\n",
+    ],
+)
+def test_a_device_that_only_the_boot_knows_stays_open(text):
+    assert [place.by for place, _ in steps(text)] == [""]
+
+
+def test_a_variable_that_only_the_boot_knows_stays_open():
+    assert steps("configfile ${grub_cpu}/a.cfg\n") == (
+        MenuStep(MenuPlace("", "", "${grub_cpu}/a.cfg")),
+    )
+
+
+def test_two_searches_are_told_apart():
+    text = "search -u --set=a 1\nsearch -u --set=b 2\nconfigfile ($b)/x\nconfigfile ($a)/y\n"
+    assert steps(text) == (
+        MenuStep(MenuPlace(UUID, "2", "/x")),
+        MenuStep(MenuPlace(UUID, "1", "/y")),
+    )
+
+
+def test_the_same_search_in_two_branches_finds_the_same():
+    text = "if [ -f (hd0)/a ]; then search -l --set=a x; else search -l --set=a x; fi\n"
+    assert steps(f"{text}configfile ($a)/b\n") == (MenuStep(MenuPlace(LABEL, "x", "/b")),)
+
+
+def test_a_syntax_error_is_not_known():
+    assert followed("fi\n") == Unknown("line 1: «fi» is a syntax error to GRUB there")
+
+
+def test_a_command_without_a_file_leads_nowhere():
+    assert steps("normal\nconfigfile\n") == ()
+
+
+# --- what is built into the image ---------------------------------------------------------------
+
+
+BESIDE = MenuStep(on_esp("/EFI/debian/grub.cfg"))
+PERHAPS_BESIDE = BESIDE._replace(perhaps=True)
+IN_BOOT = MenuStep(uuid("/boot/grub/grub.cfg"))
+LOOKS_AROUND = "normal (memdisk)/grub.cfg\n"
+
+
+@pytest.mark.parametrize(
+    ("image", "expected"),
+    [
+        (Unknown("no image"), (BESIDE,)),
+        (BuiltIn("", ""), (BESIDE,)),
+        (BuiltIn("/EFI/debian", LOOKS_AROUND), (BESIDE,)),
+        (BuiltIn("/boot/grub", LOOKS_AROUND), (MenuStep(on_esp("/boot/grub/grub.cfg")), BESIDE)),
+        (BuiltIn("/EFI/fedora", ""), (PERHAPS_BESIDE, MenuStep(on_esp("/EFI/fedora/grub.cfg")))),
+        (BuiltIn("/boot/grub", LOAD), (IN_BOOT,)),
+        (BuiltIn("/boot/grub", DEBIAN), (IN_BOOT, IN_BOOT)),
+        (
+            BuiltIn("(,gpt2)/boot/grub", ""),
+            (PERHAPS_BESIDE, MenuStep(MenuPlace(PARTITION, "2", "/boot/grub/grub.cfg"))),
+        ),
+        (
+            BuiltIn("(lvmid/a/b)/boot/grub", ""),
+            (PERHAPS_BESIDE, MenuStep(MenuPlace("", "", "/boot/grub/grub.cfg"))),
+        ),
+        (BuiltIn("(memdisk)/boot/grub", ""), Unknown("the image of GRUB has its menu built in")),
+        (BuiltIn("/boot/grub", "fi"), Unknown("line 1: «fi» is a syntax error to GRUB there")),
+    ],
+)
+def test_the_image_tells_where_grub_looks_first(image, expected):
+    assert first_steps(image, FOLDER, nothing) == expected

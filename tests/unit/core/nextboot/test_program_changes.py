@@ -1,0 +1,236 @@
+"""What the next boot changes before any kernel runs: boot loaders, their modules, signatures."""
+
+from dataclasses import replace
+
+import pytest
+
+from trialboot.core.facts import Unknown
+from trialboot.core.nextboot.boot_programs import (
+    BootProgram,
+    BootPrograms,
+    GrubModules,
+    SignedKernels,
+)
+from trialboot.core.nextboot.change import Kind
+from trialboot.core.nextboot.compare import objections
+from trialboot.core.nextboot.program_changes import kernel_refused, program_changes
+
+BLIND = Unknown("no permission")
+MODULES = GrubModules(folder="/boot/grub/i386-pc", content="normal 1", build="build 1")
+NEW_MODULES = replace(MODULES, content="normal 2", build="build 2")
+SDA = BootProgram(place="/dev/sda", content="image 1", build="build 1")
+NEW_SDA = replace(SDA, content="image 2", build="build 2")
+SDB = replace(SDA, place="/dev/sdb")
+BIOS = BootPrograms(programs=(SDA,), modules=MODULES)
+
+ESP = "/boot/efi/EFI/debian"
+LEVEL = "sbat,1,2024010900\nshim,4\ngrub,3\n"
+STRICTER = "sbat,1,2025021800\nshim,4\ngrub,5\n"
+SHIM = BootProgram(
+    place=f"{ESP}/shimx64.efi",
+    content="shim 1",
+    version="15.8",
+    generations=(("shim", 4),),
+    revokes=LEVEL,
+)
+NEW_SHIM = replace(SHIM, content="shim 2", version="16.1", revokes=STRICTER)
+GRUB = BootProgram(
+    place=f"{ESP}/grubx64.efi", content="grub 1", version="2.06-3", generations=(("grub", 4),)
+)
+NEW_GRUB = replace(GRUB, content="grub 2", version="2.06-13", generations=(("grub", 5),))
+SIGNED = BootPrograms(programs=(SHIM, GRUB), is_verified=True, revoked=LEVEL)
+
+
+MISFIT = ("of the build of its modules", "of another build than its modules")
+ODD = replace(BIOS, modules=replace(MODULES, build="build 0"))
+RAID = replace(BIOS, programs=(SDA, SDB))
+REPLACED_SHIM = (f"{ESP}/shimx64.efi", "15.8", "16.1", "caution")
+REPLACED_GRUB = (f"{ESP}/grubx64.efi", "2.06-3", "2.06-13", "caution")
+CHANGES = {
+    "what this boot started with": (ODD, ODD, []),
+    "what this boot started with, by UEFI": (SIGNED, SIGNED, []),
+    "what is there cannot be read": (BIOS, BLIND, []),
+    "what started cannot be read": (BLIND, BIOS, []),
+    "nobody saw a misfit start": (
+        *(BLIND, replace(BIOS, modules=NEW_MODULES)),
+        [("GRUB on /dev/sda", *MISFIT, "danger")],
+    ),
+    "GRUB and its modules were installed together": (
+        *(BIOS, BootPrograms(programs=(NEW_SDA,), modules=NEW_MODULES)),
+        [("GRUB on /dev/sda", "as before", "replaced", "caution")],
+    ),
+    "an odd pair has started this boot, and another disk got a new GRUB": (
+        *(ODD, replace(ODD, programs=(SDA, replace(NEW_SDA, place="/dev/sdb")))),
+        [("GRUB on /dev/sdb", *MISFIT, "caution")],
+    ),
+    "the host has given up GRUB": (BIOS, BootPrograms(), []),
+    "a disk of a RAID was replaced, and nobody has installed GRUB on it": (
+        *(RAID, BIOS),
+        [("GRUB on /dev/sdb", "there", "gone", "caution")],
+    ),
+    "a new shim revokes GRUB where nobody verifies": (
+        *(SIGNED, replace(SIGNED, programs=(NEW_SHIM, GRUB), is_verified=False)),
+        [REPLACED_SHIM],
+    ),
+    "a new shim came with its GRUB": (
+        *(SIGNED, replace(SIGNED, programs=(NEW_SHIM, NEW_GRUB))),
+        [REPLACED_SHIM, REPLACED_GRUB],
+    ),
+    "a shim sets no level that revokes itself": (
+        SIGNED,
+        replace(
+            SIGNED, programs=(replace(NEW_SHIM, generations=(("shim", 3),)), GRUB), revoked=""
+        ),
+        [REPLACED_SHIM],
+    ),
+    "shim is without the GRUB beside it": (
+        *(SIGNED, replace(SIGNED, programs=(SHIM,))),
+        [(f"{ESP}/grubx64.efi", "there", "gone", "danger")],
+    ),
+    "the ESP is not mounted any more": (SIGNED, replace(SIGNED, programs=()), []),
+    "nobody starts shim any more": (SIGNED, replace(SIGNED, programs=(GRUB,)), []),
+}
+
+
+@pytest.mark.parametrize(("then", "now", "told"), CHANGES.values(), ids=CHANGES)
+def test_what_starts_is_compared_with_what_has_started(
+    then: BootPrograms | Unknown,
+    now: BootPrograms | Unknown,
+    told: list[tuple[str, str, str, str]],
+) -> None:
+    found = program_changes(then, now)
+    assert [(r.subject, r.before, r.after, str(r.risk)) for r in found] == told
+
+
+# --- GRUB and its modules -----------------------------------------------------------------------
+
+
+def test_a_grub_that_stayed_behind_its_modules_is_a_danger_with_its_cure() -> None:
+    now = replace(BIOS, modules=NEW_MODULES)
+    (row,) = program_changes(BIOS, now)
+    assert (row.subject, row.before, row.after) == ("GRUB on /dev/sda", *MISFIT)
+    (why,) = objections([row])
+    assert why.startswith("GRUB on /dev/sda is of another build than its modules: ")
+    assert "«grub-install /dev/sda»" in why
+
+
+def test_which_disk_a_bios_starts_is_not_certain() -> None:
+    """grub-install reached one disk of a RAID1."""
+    then = replace(BIOS, programs=(SDA, SDB))
+    now = BootPrograms(programs=(NEW_SDA, SDB), modules=NEW_MODULES)
+    found = list(program_changes(then, now))
+    assert [(row.subject, str(row.risk)) for row in found] == [
+        ("GRUB on /dev/sdb", "caution"),
+        ("GRUB on /dev/sda", "caution"),
+    ]
+    assert objections(found) == ()
+
+
+WITHOUT_IMAGE = {
+    "both stay": (SDA, "normal 1", False),
+    "only the modules were replaced": (SDA, "normal 2", True),
+    "both were replaced": (NEW_SDA, "normal 2", False),
+}
+
+
+@pytest.mark.parametrize(
+    ("program", "content", "is_misfit"), WITHOUT_IMAGE.values(), ids=WITHOUT_IMAGE
+)
+def test_without_core_img_only_a_grub_that_stayed_behind_is_told(
+    program: BootProgram,
+    content: str,
+    is_misfit: bool,
+) -> None:
+    then = replace(BIOS, modules=replace(MODULES, build=""))
+    now = BootPrograms(programs=(program,), modules=GrubModules(folder="/x", content=content))
+    found = [row.kind for row in program_changes(then, now)]
+    assert (Kind.GRUB_MISFIT in found) is is_misfit
+    assert list(program_changes(BLIND, now)) == []
+
+
+@pytest.mark.parametrize(
+    ("folder", "place", "command"),
+    [
+        ("/boot/grub2/i386-pc", "/dev/sda", "grub2-install /dev/sda"),
+        ("/boot/grub/x86_64-efi", f"{ESP}/grubx64.efi", "grub-install"),
+    ],
+)
+def test_the_cure_is_the_command_of_this_host(folder: str, place: str, command: str) -> None:
+    now = BootPrograms(
+        programs=(replace(SDA, place=place),), modules=replace(NEW_MODULES, folder=folder)
+    )
+    (row,) = program_changes(BLIND, now)
+    assert f"run «{command}»" in row.why
+    damaged = replace(now, programs=(replace(SDA, place=place, damage="cut short"),))
+    assert all(f"run «{command}»" in row.why for row in program_changes(BLIND, damaged))
+
+
+def test_a_boot_sector_that_was_overwritten_starts_no_grub() -> None:
+    (row,) = program_changes(BIOS, replace(BIOS, programs=()))
+    assert (row.subject, row.after, str(row.risk)) == ("GRUB on /dev/sda", "gone", "danger")
+    assert "«grub-install /dev/sda»" in row.why
+
+
+# --- programs on the ESP ------------------------------------------------------------------------
+
+
+def test_another_shim_is_told_with_its_versions() -> None:
+    newer = replace(NEW_SHIM, revokes=LEVEL)
+    (row,) = program_changes(SIGNED, replace(SIGNED, programs=(newer, GRUB)))
+    assert (row.kind, row.subject, row.before, row.after, str(row.risk)) == (
+        *(Kind.LOADER_REPLACED, f"{ESP}/shimx64.efi", "15.8", "16.1"),
+        "caution",
+    )
+    assert "trialboot cannot undo it" in row.why
+
+
+@pytest.mark.parametrize("version", ["", "15.8"])
+def test_without_two_versions_it_is_only_another_one(version: str) -> None:
+    newer = replace(SHIM, content="shim 2", version=version)
+    (row,) = program_changes(SIGNED, replace(SIGNED, programs=(newer, GRUB)))
+    assert (row.before, row.after) == ("as before", "replaced")
+
+
+def test_a_new_shim_that_revokes_the_grub_beside_it_is_a_danger() -> None:
+    now = replace(SIGNED, programs=(NEW_SHIM, GRUB))
+    found = list(program_changes(SIGNED, now))
+    assert [(r.subject, r.before, r.after, str(r.risk)) for r in found] == [
+        (f"{ESP}/grubx64.efi", "accepted", "revoked (grub 4, not 5)", "danger"),
+        (f"{ESP}/shimx64.efi", "15.8", "16.1", "caution"),
+    ]
+    assert len(objections(found)) == 1
+
+
+def test_a_file_that_a_full_esp_has_cut_starts_nothing() -> None:
+    cut = replace(GRUB, content="grub", damage="cut short", version="", generations=())
+    found = list(program_changes(SIGNED, replace(SIGNED, programs=(SHIM, cut))))
+    assert [(r.subject, r.before, r.after, str(r.risk)) for r in found] == [
+        (f"{ESP}/grubx64.efi", "whole", "cut short", "danger")
+    ]
+    (why,) = objections(found)
+    assert "make room" in why
+
+
+# --- the kernel ---------------------------------------------------------------------------------
+
+
+def test_a_kernel_without_signature_is_a_danger_where_the_running_one_has_one() -> None:
+    unsigned = SignedKernels(running=True, following=False)
+    (row,) = kernel_refused(unsigned, "6.2-new")
+    assert (row.subject, row.before, row.after, str(row.risk)) == (
+        *("image of 6.2-new", "signed", "not signed"),
+        "danger",
+    )
+    assert objections([row]) == (f"image of 6.2-new is not signed: {row.why}",)
+
+
+@pytest.mark.parametrize(
+    "kernels",
+    [
+        None,
+        SignedKernels(running=True, following=True),
+        SignedKernels(running=False, following=False),
+    ],
+)
+def test_else_it_is_none(kernels: SignedKernels | None) -> None:
+    assert list(kernel_refused(kernels, "6.2-new")) == []

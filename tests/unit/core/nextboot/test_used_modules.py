@@ -1,0 +1,148 @@
+"""Which modules a node's work uses, for how long that counts, and when a lack is an objection."""
+
+from dataclasses import replace
+from datetime import date, timedelta
+
+import pytest
+
+from tests.unit.core.verify.samples import boot_set
+from trialboot.core.facts import Unknown
+from trialboot.core.file_tree import Tree
+from trialboot.core.nextboot.change import Change
+from trialboot.core.nextboot.compare import objections
+from trialboot.core.nextboot.facts import Driver, Equipment, Module, ModuleFile, ModuleTree
+from trialboot.core.nextboot.module_changes import module_changes
+from trialboot.core.nextboot.sentence import sentence
+from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
+from trialboot.core.nextboot.used_modules import UsedModule, file_name, names_in_use, updated
+from trialboot.core.packages.transaction import WHOLE
+from trialboot.core.timestamp import NEVER
+
+TODAY = date(2026, 3, 1)
+BLIND = Unknown("not read")
+NVME = Module(name="nvme_tcp", references=3, path="kernel/drivers/nvme/host/nvme-tcp.ko")
+IDLE = replace(NVME, references=0)
+NVIDIA = Module(name="nvidia", references=9, path="updates/dkms/nvidia-current.ko")
+CARD, DISK = "pci:v10DE", "pci:v1000"
+
+
+@pytest.mark.parametrize(
+    ("path", "counts"),
+    [
+        ("kernel/drivers/block/rbd.ko.xz", True),
+        ("kernel/drivers/md/linear.ko", True),
+        ("kernel/fs/nfs/nfsv4.ko", True),
+        ("kernel/arch/x86/kvm/kvm-intel.ko", True),
+        ("kernel/drivers/gpu/drm/amd/amdgpu/amdgpu.ko", True),
+        ("kernel/zfs/zfs.ko.zst", True),
+        ("updates/dkms/zfs.ko", True),
+        ("kernel/drivers/gpu/drm/drm.ko", False),
+        ("kernel/drivers/gpu/drm/tiny/bochs.ko", False),
+        ("kernel/net/rfkill/rfkill.ko", False),
+        ("kernel/mm/z3fold.ko", False),
+        ("kernel/crypto/cfb.ko", False),
+        ("kernel/arch/x86/crypto/aesni-intel.ko", False),
+        ("kernel/sound/core/snd.ko", False),
+        ("", False),
+    ],
+)
+def test_only_modules_that_do_a_nodes_work_count(path: str, *, counts: bool) -> None:
+    assert bool(names_in_use([replace(NVME, path=path)])) is counts
+
+
+def test_an_idle_module_a_library_and_a_live_patch_are_not_in_use() -> None:
+    library = replace(NVME, references=1, users=("other",))
+    assert not names_in_use([IDLE, library, replace(NVME, is_live_patch=True)])
+    assert names_in_use([replace(library, references=2)]) == {"nvme_tcp"}
+
+
+@pytest.mark.parametrize(("days", "is_kept"), [(0, True), (7, True), (8, False)])
+def test_a_use_counts_for_a_week(days: int, *, is_kept: bool) -> None:
+    known, later = updated((), [NVME], TODAY), TODAY + timedelta(days=days)
+    assert updated(known, [IDLE], later) == (known if is_kept else ())
+    assert updated(known, [NVME], later) == (UsedModule(name="nvme_tcp", day=later.toordinal()),)
+
+
+def test_a_use_in_the_future_counts_from_today() -> None:
+    known = updated((), [NVME], date(2099, 1, 1))
+    assert updated(known, [], TODAY) == updated((), [NVME], TODAY)
+
+
+def tree(
+    *names: str, builtin: tuple[str, ...] = (), aliases: dict[str, str] | None = None
+) -> ModuleTree:
+    drivers = (Driver(alias=a, modules=tuple(m.split())) for a, m in (aliases or {}).items())
+    return ModuleTree(release="6", names=names, builtin=builtin, drivers=tuple(drivers))
+
+
+def compared(
+    before: ModuleTree, after: ModuleTree, *loaded: Module, lately: tuple[str, ...] = ()
+) -> list[Change]:
+    old = BootDetail(boot_set=boot_set(), firmware=Tree(files=()), modules=before)
+    new = replace(old, boot_set=replace(old.boot_set, release="7", modules="m"), modules=after)
+    taken = Snapshot(
+        taken_at=NEVER, kernel=BLIND, modules=loaded, firmware=BLIND, packages=BLIND,
+        condition=WHOLE, equipment=Equipment(interfaces=(), devices=()), dkms=(), settings=(),
+        boot_next="", evidence=(),
+    )  # fmt: skip
+    return list(module_changes(old, new, taken, lately))
+
+
+def test_a_missing_module_in_use_is_an_objection_and_an_idle_one_is_not() -> None:
+    (objection,) = objections(compared(tree("nvme_tcp"), tree(), NVME))
+    assert objection.startswith("nvme_tcp is missing from the next kernel (in use); is a package")
+    assert not objections(compared(tree("nvme_tcp"), tree(), IDLE))
+
+
+@pytest.mark.parametrize(("loaded", "word"), [((IDLE,), "loaded"), ((), "used")])
+def test_the_objection_outlasts_a_drain_and_a_reboot(
+    loaded: tuple[Module, ...], word: str
+) -> None:
+    rows = compared(tree("nvme_tcp"), tree(), *loaded, lately=("nvme_tcp",))
+    (objection,) = objections(rows)
+    assert "nvme_tcp is missing from the next kernel (used in the last 7 days)" in objection
+    assert sentence(rows).endswith(f"1 {word} module is missing from it: nvme_tcp.")
+
+
+def test_a_module_that_the_known_good_lacks_too_is_forgotten() -> None:
+    assert compared(tree(), tree(), lately=("nvme_tcp",)) == []
+
+
+@pytest.mark.parametrize(
+    "after",
+    [
+        tree("nvme_tcp"),
+        tree(builtin=("nvme_tcp",)),
+        tree("nvme_net", aliases={"nvme_tcp": "nvme_net"}),
+    ],
+    ids=["file", "built in", "alias"],
+)
+@pytest.mark.parametrize("loaded", [(NVME,), ()])
+def test_a_module_that_is_there_in_any_form_is_no_objection(
+    after: ModuleTree, loaded: tuple[Module, ...]
+) -> None:
+    assert not objections(compared(tree("nvme_tcp"), after, *loaded, lately=("nvme_tcp",)))
+
+
+@pytest.mark.parametrize(("drivers", "objects"), [("new any", False), ("any", True)])
+def test_a_driver_whose_devices_get_a_new_one_is_no_objection(
+    drivers: str, *, objects: bool
+) -> None:
+    old = Module(name="old", references=2, path="kernel/drivers/scsi/old.ko")
+    before = tree("old", "any", aliases={DISK: "old any", "old": "old", CARD: "other"})
+    after = tree(*drivers.split(), aliases={DISK: drivers})
+    assert bool(objections(compared(before, after, old))) is objects
+
+
+def test_an_unbuilt_driver_is_an_objection_although_another_matches_its_card() -> None:
+    before = tree(file_name(NVIDIA), aliases={CARD: "nvidia_current"})
+    (objection,) = objections(compared(before, tree(aliases={CARD: "nouveau"}), NVIDIA))
+    assert objection.startswith("nvidia is missing from the next kernel (in use, and built apart")
+    assert "«dkms status»" in objection
+    assert compared(before, before, NVIDIA) == []
+
+
+def test_an_unloaded_module_is_known_as_built_apart_by_the_known_goods_file() -> None:
+    before = replace(tree("zfs"), used=(ModuleFile(name="zfs", path="updates/dkms/zfs.ko"),))
+    (objection,) = objections(compared(before, tree(), lately=("zfs",)))
+    assert "«dkms status»" in objection

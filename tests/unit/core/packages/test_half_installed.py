@@ -1,0 +1,67 @@
+"""What a killed or failed package run has left, and the command that finishes it."""
+
+import pytest
+
+from trialboot.core.facts import Unknown
+from trialboot.core.packages.half_installed import half_installed
+from trialboot.core.packages.transaction import WHOLE, Condition, HalfDone
+
+
+def left(**states: str) -> tuple[HalfDone, ...]:
+    return tuple(
+        HalfDone(name=name, architecture="amd64", state=state.replace("_", "-"))
+        for name, state in states.items()
+    )
+
+
+CONFIGURE = "dpkg --configure -a"
+STOPPED = "dpkg was interrupted while updating its database"
+CUT_OFF = "dnf's transaction 7 has not ended"
+
+
+@pytest.mark.parametrize(
+    ("condition", "said"),
+    [
+        (WHOLE, []),
+        (Condition(half_done=left(a="unpacked")), [("a is unpacked", CONFIGURE)]),
+        (
+            Condition(half_done=left(**dict.fromkeys("abcde", "half-configured"))),
+            [
+                (
+                    "a is half-configured, b is half-configured, c is half-configured and 2 more",
+                    CONFIGURE,
+                )
+            ],
+        ),
+        (
+            Condition(half_done=left(a="half-installed", b="triggers-pending")),
+            [
+                ("b is triggers-pending", CONFIGURE),
+                ("a is half-installed", "apt-get install --reinstall a"),
+            ],
+        ),
+        (
+            Condition(half_done=left(**dict.fromkeys("abcd", "half-installed"))),
+            [
+                (
+                    "a is half-installed, b is half-installed, c is half-installed and 1 more",
+                    "apt-get install --reinstall a b c d",
+                )
+            ],
+        ),
+        (
+            Condition(updates=("0001",)),
+            [(STOPPED, CONFIGURE)],
+        ),
+        (
+            Condition(half_done=left(a="half-installed"), updates=("0001",)),
+            [(STOPPED, CONFIGURE), ("a is half-installed", "apt-get install --reinstall a")],
+        ),
+        (Condition(unfinished=(CUT_OFF,)), [(CUT_OFF, "dnf reinstall PACKAGE")]),
+        (Condition(half_done=Unknown("no"), updates=Unknown("no"), unfinished=Unknown("no")), []),
+    ],
+)
+def test_each_command_that_is_needed_is_told_with_its_packages(
+    condition: Condition, said: list[tuple[str, str]]
+) -> None:
+    assert [(row.what, row.command) for row in half_installed(condition)] == said

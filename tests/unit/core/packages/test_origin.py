@@ -1,0 +1,166 @@
+"""After a rollback: which package run brought the change, and what takes it back."""
+
+from dataclasses import replace
+
+import pytest
+
+from trialboot.core.facts import Unknown
+from trialboot.core.packages.change import PackageChange
+from trialboot.core.packages.origin import brought_by, others_changed
+from trialboot.core.packages.transaction import Journal, Transaction
+
+NEW = "6.12.117-amd64"
+FEDORA = "6.11.4-301.fc41.x86_64"
+
+
+def row(name: str, before: str, after: str, architecture: str = "amd64") -> PackageChange:
+    return PackageChange(name=name, architecture=architecture, before=before, after=after)
+
+
+def run(time: str, *rows: PackageChange) -> Transaction:
+    changes = tuple(sorted(rows))
+    return Transaction(key=time, manager="apt", boot="b", opened_at=1, time=time, changes=changes)
+
+
+BY_HAND = row("linux-image-6.12.117-amd64", "", "6.12.117-1")
+GRUB_GONE = row("grub2", "1", "", "noarch")
+KERNEL = run(
+    "2",
+    BY_HAND,
+    row("linux-image-amd64", "6.1.170-1", "6.12.117-1"),
+    row("curl", "7", "8"),
+)
+MICROCODE = run("3", row("intel-microcode", "3.2024", "3.2025"))
+EDITOR = run("4", row("vim", "1", "2"))
+REMOVED = run("6", row("linux-image-6.12.117-amd64", "6.12.117-1", ""))
+WAIT = "nothing: the next kernel is tried when it is installed"
+UBUNTU = "6.8.0-50-generic"
+
+
+def advised(release: str, *rows: PackageChange, new_kernel: bool = True) -> tuple[str, str, str]:
+    found = brought_by((run("2", *rows),), release, "5", new_kernel=new_kernel)
+    assert found
+    return found.advice, found.undo, found.hold
+
+
+def test_new_kernel_is_traced_to_the_run_that_installed_it() -> None:
+    found = brought_by((KERNEL, MICROCODE, EDITOR, REMOVED), NEW, "5", new_kernel=True)
+    assert found
+    assert found.run == KERNEL
+
+
+def test_other_change_is_traced_to_the_last_run_that_changed_what_boots() -> None:
+    found = brought_by((KERNEL, MICROCODE, EDITOR), "6.1.0", "5", new_kernel=False)
+    assert found
+    assert found.run == MICROCODE
+
+
+@pytest.mark.parametrize("journal", [(KERNEL,), (KERNEL, MICROCODE)])
+def test_no_run_is_blamed_for_a_self_built_kernel(journal: Journal) -> None:
+    assert brought_by(journal, "6.13.0-mine", "5", new_kernel=True) is None
+
+
+@pytest.mark.parametrize(
+    ("release", "kernel", "metapackage"),
+    [
+        (NEW, BY_HAND.name, row("linux-image-amd64", "1", "2")),
+        (UBUNTU, f"linux-image-{UBUNTU}", row("linux-image-generic-hwe-22.04", "", "2")),
+        (
+            "6.8.12-4-pve",
+            "proxmox-kernel-6.8.12-4-pve-signed",
+            row("proxmox-kernel-6.8", "1", "2"),
+        ),
+    ],
+)
+def test_kernel_of_a_metapackage_is_neither_removed_nor_held(
+    release: str, kernel: str, metapackage: PackageChange
+) -> None:
+    assert advised(release, row(kernel, "", "2"), metapackage) == (WAIT, "", "")
+
+
+def test_kernel_that_was_replaced_in_place_is_neither_downgraded_nor_held() -> None:
+    rebuilt = row(BY_HAND.name, "1", "2"), row("linux-image-amd64", "1", "2")
+    assert advised(NEW, *rebuilt, new_kernel=False) == (WAIT, "", "")
+    board = row("linux-image-current-rockchip64", "24.5.1", "24.8.1", "arm64")
+    assert advised("6.6.47-current-rockchip64", board) == (WAIT, "", "")
+
+
+def test_kernel_without_a_metapackage_is_removed_with_its_own_packages_only() -> None:
+    names = [f"linux-{part}-{UBUNTU}" for part in ("headers", "image-unsigned", "modules")]
+    rows = [*(row(name, "", "2") for name in names), row("firmware-a", "1", "2")]
+    advice, undo, hold = advised(UBUNTU, *rows)
+    assert (undo, hold) == (f"dpkg --remove {' '.join(names)}", "")
+    assert advice.startswith(f"«{undo}» removes this kernel")
+
+
+@pytest.mark.parametrize(
+    ("release", "kernel"),
+    [
+        (FEDORA, row("kernel-core", "", "6.11.4-301.fc41", "x86_64")),
+        (FEDORA, row("kernel-core", "6.9.1-100.fc41", "6.11.4-301.fc41", "x86_64")),
+        ("6.1.1-2.amzn2023.x86_64", row("kernel", "", "1:6.1.1-2.amzn2023", "x86_64")),
+        ("6.12.0-55.el10.aarch64+64k", row("kernel-64k-core", "", "6.12.0-55.el10", "aarch64")),
+    ],
+    ids=["added", "rotated by installonly_limit", "with an epoch", "a variant"],
+)
+def test_dnf_removes_the_new_kernel_and_restores_no_old_one(
+    release: str, kernel: PackageChange
+) -> None:
+    assert advised(release, kernel) == (WAIT, f"dnf remove {kernel.name}-{kernel.after}", "")
+
+
+@pytest.mark.parametrize(
+    ("rows", "undo", "hold"),
+    [
+        (
+            [row("firmware-a", "1", "2"), row("firmware-b", "", "2")],
+            "apt-get install --allow-downgrades firmware-a=1 firmware-b-",
+            "apt-mark hold firmware-a",
+        ),
+        (
+            [row(f"grub-{name}", "1", "2") for name in "abcd"],
+            "apt-get install --allow-downgrades grub-a=1 grub-b=1 grub-c=1 grub-d=1",
+            "apt-mark hold grub-a grub-b grub-c grub-d",
+        ),
+        ([row("zfs-dkms", "", "2")], "apt-get remove zfs-dkms", ""),
+        (
+            [row("linux-firmware", "1-1", "2-1", "noarch"), GRUB_GONE],
+            "dnf install grub2-1 linux-firmware-1-1",
+            "",
+        ),
+        ([row("kmod-zfs", "", "2-1", "x86_64")], "dnf remove kmod-zfs-2-1", ""),
+    ],
+)
+def test_other_boot_packages_are_reverted(rows: list[PackageChange], undo: str, hold: str) -> None:
+    advice = f"«{undo}» undoes the update, or wait for a newer one"
+    assert advised("6.1", *rows, new_kernel=False) == (advice, undo, hold)
+
+
+def test_no_downgrade_is_advised_if_a_kernel_of_the_same_run_may_need_the_update() -> None:
+    rows = BY_HAND, row("linux-image-amd64", "1", "2"), row("initramfs-tools", "1", "2")
+    assert advised("6.1", *rows, new_kernel=False) == (
+        "install a newer version of what failed",
+        "",
+        "",
+    )
+
+
+def test_where_no_run_is_known_nothing_is_made_up() -> None:
+    blind = replace(KERNEL, changes=Unknown("no list"))
+    assert brought_by((blind, EDITOR), NEW, "5", new_kernel=True) is None
+    assert brought_by((KERNEL,), NEW, "1", new_kernel=True) is None
+
+
+def test_other_changes_leave_out_the_boot_set_and_list_the_nodes_packages_first() -> None:
+    iptables, headers = row("iptables", "1.8.7", "1.8.8"), row("linux-headers-amd64", "1", "2")
+    journal = (run("1", row("runc", "1", "2")), KERNEL, run("3", iptables, headers), EDITOR)
+    assert others_changed(journal, "2", "3") == (iptables, row("curl", "7", "8"))
+
+
+def test_a_package_that_was_changed_back_is_no_other_change() -> None:
+    assert others_changed((EDITOR, run("5", row("vim", "2", "1"))), "", "9") == ()
+
+
+def test_other_changes_are_unknown_if_one_run_is() -> None:
+    unread = replace(EDITOR, changes=Unknown("unread"))
+    assert others_changed((unread, KERNEL), "", "9") == Unknown("unread")

@@ -1,0 +1,73 @@
+"""How a boot ended, from the evidence after it."""
+
+from typing import Any
+
+from trialboot.core.facts import BootId
+from trialboot.core.formats.panic_log import MAX_LINES, panic_lines, release_of
+from trialboot.core.timestamp import NEVER
+from trialboot.core.trial.boot_end import Crashes, Dump, EndedBoot, Ends, Evidence, with_evidence
+
+CUT = EndedBoot(boot=BootId("cut"), release="7.0", shut_down=False)
+DOWN = EndedBoot(boot=BootId("down"), release="7.0", shut_down=True)
+DUMP = Dump(identity="d", release="7.0", lines=("Kernel panic",))
+EMPTY = Ends(boot=BootId("first"))
+LOG = """\
+<6>[    1.0] eth0: link is up
+<1>[  300.1] BUG: unable to handle page fault for address: ffff888012345678
+<4>[  300.1] CPU: 0 UID: 0 PID: 7 Comm: kworker/0:1 Tainted: G     O  7.0.1-amd64 #1 Debian 7.0.1-1
+<4>[  300.1] RIP: 0010:ceph_write+0x1/0x20 [ceph]
+<0>[  300.2][    T7] Kernel panic - not syncing: Fatal exception
+<0>[  300.2] ---[ end Kernel panic - not syncing: Fatal exception ]---
+"""
+
+
+def found(before: Ends | None = EMPTY, **evidence: Any) -> Ends:
+    return with_evidence(before, Evidence(**evidence), BootId("now"), NEVER)
+
+
+def hows(ends: Ends) -> list[str]:
+    return [f"{end.boot} {end.how}" for end in ends.ends]
+
+
+def test_end_without_evidence_is_unknown_and_no_crash() -> None:
+    ends = found(boots=(DOWN, CUT))
+    assert (hows(ends), ends.crashes) == (["down orderly", "cut unknown"], ())
+
+
+def test_dumps_of_one_panic_count_once_and_never_again() -> None:
+    evidence = {"boots": (CUT, DOWN), "dumps": (DUMP, Dump(identity="e", release="", lines=()))}
+    ends = found(**evidence)
+    assert hows(ends) == ["cut panic", "down orderly"]
+    assert (ends.ends[0].lines, ends.crashes) == (DUMP.lines, (Crashes(release="7.0", count=1),))
+    assert found(ends, **evidence) == ends
+
+
+def test_dump_from_before_the_record_is_not_a_new_panic() -> None:
+    assert hows(found(None, boots=(CUT,), dumps=(DUMP,))) == ["cut unknown"]
+
+
+def test_panic_of_a_boot_that_left_no_id_gets_an_end_of_its_own() -> None:
+    ends = found(boots=(CUT,), dumps=(Dump(identity="e", release="7.1", lines=()),))
+    assert (hows(ends), ends.ends[1].release) == (["cut unknown", " panic"], "7.1")
+
+
+def test_watchdog_status_counts_only_without_a_shutdown() -> None:
+    assert hows(found(boots=(CUT,), by_watchdog=True)) == ["cut watchdog"]
+    assert hows(found(boots=(DOWN,), by_watchdog=True)) == ["down orderly"]
+
+
+def test_panic_of_a_drill_is_no_crash() -> None:
+    assert found(boots=(CUT,), dumps=(DUMP,), after_drill=True).crashes == ()
+
+
+def test_log_gives_release_and_headlines_without_addresses() -> None:
+    assert (release_of(LOG), release_of("Kernel panic")) == ("7.0.1-amd64", "")
+    first, _, place, last = panic_lines(LOG)
+    assert first == "BUG: unable to handle page fault for address: ffff…"
+    assert place == "RIP: 0010:ceph_write+0x1/0x20 [ceph]"
+    assert last == "Kernel panic - not syncing: Fatal exception"
+
+
+def test_panic_line_survives_many_headlines_before_it() -> None:
+    lines = panic_lines("".join(f"BUG: number {n}\n" for n in range(20)) + LOG)
+    assert (len(lines), lines[-1]) == (MAX_LINES, "Kernel panic - not syncing: Fatal exception")

@@ -1,0 +1,84 @@
+"""kexec starts the armed candidate at a reboot, and nothing else ever."""
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from tests.unit.core.trial.test_standstill import GOOD, MENU, NEW, OTHER, TRIAL
+from trialboot.core.facts import EntryId, Unknown
+from trialboot.core.loaders.menu import KEXEC, OWN_BLOCK, Carrier
+from trialboot.core.timestamp import NEVER
+from trialboot.core.trial.kexec_staging import Shutdown, candidate_to_start
+from trialboot.core.trial.values import Choice, Probation, Trial
+from trialboot.core.words import Phase
+
+ASKING = replace(MENU, once="new", carrier=Carrier(KEXEC, "/boot/grub"))
+NOW = Shutdown(
+    rebooting=True,
+    armed=True,
+    against=(),
+    taken=False,
+    trial=TRIAL,
+    menu=ASKING,
+    boot_next="",
+)
+
+
+def test_the_armed_candidate_is_started() -> None:
+    assert candidate_to_start(NOW) == OTHER
+
+
+def test_known_good_on_probation_is_started_while_the_previous_one_is_the_default() -> None:
+    assert TRIAL.candidate
+    probation = Probation(blessed=TRIAL.candidate, since=NEVER, guard=TRIAL.candidate.entry)
+    trial = Trial(known_good=NEW, previous=GOOD, pinned=True, probation=probation)
+    assert candidate_to_start(replace(NOW, trial=trial)) == OTHER
+
+
+@pytest.mark.parametrize(
+    ("change", "why"),
+    [
+        ({"rebooting": False}, "the machine does not reboot"),
+        ({"rebooting": Unknown("systemctl: gone")}, "systemctl: gone"),
+        ({"armed": False}, "trialboot is not armed"),
+        ({"armed": Unknown("unknown key: mod")}, "unknown key: mod"),
+        ({"taken": True}, "somebody else has a kernel staged"),
+        ({"against": ("no kexec", "read-only")}, "no kexec; read-only"),
+        ({"trial": None}, "there is no record"),
+        ({"trial": Unknown("not JSON")}, "not JSON"),
+        ({"menu": Unknown("/boot is empty")}, "/boot is empty"),
+        ({"menu": replace(ASKING, carrier=None)}, "one-shots are not taken from kexec here"),
+        (
+            {"menu": replace(ASKING, carrier=Carrier(OWN_BLOCK, "/boot/plain"))},
+            "one-shots are not taken from kexec here",
+        ),
+        ({"trial": replace(TRIAL, phase=Phase.TRIAL)}, "no candidate is armed"),
+        ({"trial": replace(TRIAL, candidate=None)}, "no candidate is armed"),
+        ({"trial": replace(TRIAL, pinned=False)}, "no candidate is armed"),
+        (
+            {"menu": replace(ASKING, saved="new")},
+            "the boot loader's default, «new», is not the known-good",
+        ),
+        (
+            {"trial": replace(TRIAL, known_good=NEW)},
+            "the boot loader's default, «trialboot-known-good», is not the known-good",
+        ),
+        ({"boot_next": "Boot0003 «x»"}, "«Boot0003 «x»» is to be booted once more"),
+        ({"boot_next": Unknown("EFI variables: EIO")}, "EFI variables: EIO"),
+        (
+            {"trial": replace(TRIAL, candidate=Choice(entry=EntryId("x"), boot_set=GOOD))},
+            "«new» is to be booted once, and «x» is armed",
+        ),
+        (
+            {
+                "menu": replace(
+                    ASKING, entries=(MENU.entries[0], replace(OTHER, doubt="no kernel"))
+                )
+            },
+            "one-shot «new» leads to «new»: no kernel",
+        ),
+    ],
+)
+def test_each_doubt_leads_to_an_ordinary_reboot(change: dict[str, Any], why: str) -> None:
+    assert candidate_to_start(replace(NOW, **change)) == Unknown(why)

@@ -1,0 +1,91 @@
+"""What the Node object says around a reboot: nothing that was true of another boot alone."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.trial import test_machine as trials
+from tests.unit.features.notify.rules.test_notification import SOUND, WORSE
+from trialboot.core.facts import BootId
+from trialboot.core.trial.machine import step
+from trialboot.core.trial.node import DesiredState, following
+from trialboot.core.trial.reboot_cordon import before_trial, first_desired
+from trialboot.core.trial.values import Condemned
+from trialboot.core.words import Phase
+
+AT = "2026-12-22T12:00:00Z"
+HERE = BootId("here")
+PROVEN = DesiredState(
+    cordoned=False, reason="BootProven", message="old", condition="True", boot="before", at="10:00"
+)
+FAILED = Condemned(fingerprint="f", release="6.21", why="no pod has a network", at="11:00")
+HERE_AT_REST = replace(trials.STEADY, boot=HERE)
+RELEASE = trials.STEADY.running.boot_set.release
+BOOTED = f"{RELEASE} has booted, and is not judged yet"
+
+
+def test_a_reboot_into_a_trial_cordons_and_calls_nothing_proven():
+    desired = before_trial(trials.WAITING, trials.WAITING.candidate, AT)
+    assert (desired.cordoned, desired.condition, desired.boot) == (
+        True,
+        "Unknown",
+        trials.WAITING.boot,
+    )
+    assert desired.message == f"this reboot tries {trials.WAITING.candidate.boot_set.release}"
+
+
+@pytest.mark.parametrize(
+    ("phase", "reason", "cordoned", "condition", "message"),
+    [
+        (Phase.STEADY, "Booted", False, "Unknown", BOOTED),
+        (Phase.ARMED, "Booted", False, "Unknown", BOOTED),
+        (Phase.RECOVERED, "Booted", False, "Unknown", BOOTED),
+        (Phase.TRIAL, "TrialRunning", True, "Unknown", f"{RELEASE} is on trial"),
+        (Phase.CONDEMNED, "TrialFailed", True, "False", FAILED.why),
+        (Phase.STRANDED, "Stranded", True, "False", FAILED.why),
+    ],
+)  # fmt: skip
+def test_each_boot_says_what_is_true_of_itself(phase, reason, cordoned, condition, message):
+    trial = replace(HERE_AT_REST, phase=phase, condemned=(FAILED,))
+    desired = first_desired(trial, PROVEN, AT)
+    assert desired == DesiredState(
+        cordoned=cordoned, reason=reason, message=message, condition=condition, boot=HERE, at=AT
+    )
+    assert first_desired(trial, desired, "later") is None
+
+
+def test_a_reboot_that_was_called_off_uncordons():
+    ahead = following(None, before_trial(HERE_AT_REST, trials.NEW, AT))
+    assert not first_desired(HERE_AT_REST, ahead, AT).cordoned
+
+
+def test_a_cordon_for_a_worse_network_lasts_until_the_next_verdict():
+    worse = replace(PROVEN, cordoned=True, reason="NetworkWorse", condition="False")
+    assert first_desired(replace(HERE_AT_REST, cordon=True), worse, AT).cordoned
+
+
+def test_in_observe_mode_the_node_stays_the_hosts_own():
+    observing = replace(PROVEN, reason="Observing", condition="Unknown")
+    again = first_desired(HERE_AT_REST, observing, AT)
+    assert again == replace(observing, boot=HERE, at=AT)
+
+
+def test_a_boot_that_is_not_known_has_no_name():
+    desired = first_desired(replace(HERE_AT_REST, running=None), PROVEN, AT)
+    assert desired.message == "this boot has booted, and is not judged yet"
+
+
+def test_who_never_told_the_cluster_anything_does_not_begin_now():
+    assert first_desired(HERE_AT_REST, None, AT) is None
+
+
+def test_what_gets_worse_twice_in_one_boot_is_an_event_each_time():
+    """Each verdict says it again: that is none."""
+    told, keys = None, []
+    for at, verdict in enumerate((WORSE, WORSE, SOUND, WORSE)):
+        event = replace(trials.judged(verdict), at=f"{at}:00")
+        (tell,) = step(trials.STEADY, event, trials.ARMED).todo
+        told = following(told, tell.desired)
+        keys += [notice.key for notice in told.notices]
+    boot = trials.STEADY.boot[:8]
+    assert keys == [f"{boot}-networkworse-{at}:00" for at in (0, 0, 3)]

@@ -1,0 +1,229 @@
+"""What failed earlier in a boot passes only once something of its kind is seen whole."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.verify.samples import (
+    BIRD,
+    CONNECT,
+    DEFAULT,
+    ETH0,
+    NETWORK,
+    QUIET,
+    RULE,
+    contract,
+    link,
+    observation,
+    on,
+    on_pods,
+    route,
+    rule,
+    without,
+)
+from trialboot.core.facts import Unknown
+from trialboot.core.verify.checks import compare
+from trialboot.core.verify.contract import NO_AMENDMENTS, Amendments
+from trialboot.core.verify.earlier_failures import BrokenPromise, failures_of, keep_undecided
+from trialboot.core.verify.facts import Agent, Cni, Gateway, Network, Sysctl
+from trialboot.core.verify.judging import Patience, Sample, judge_samples
+from trialboot.core.verify.verdict import MAX_REASONS, Check, CheckAnswer, Verdict
+from trialboot.core.words import Outcome
+
+BARE = replace(NETWORK, attachments=without(NETWORK, *on_pods(1, 2, 3, 4, 5)).attachments)
+NO_PODS = replace(BARE, links=(ETH0,))
+ROLE = "pods: lxc*|skb|ingress|cil_from_container"
+OPEN = f"failed earlier in this boot, and nothing of it is left to look at: {ROLE}"
+
+
+def watch(
+    *shows: Network, learned: Network = NETWORK, known: Sequence[BrokenPromise] = (),
+    amendments: Amendments = NO_AMENDMENTS,
+) -> tuple[Verdict, tuple[BrokenPromise, ...]]:  # fmt: skip
+    """Watch a boot that shows each network for one sample, and the last until the deadline."""
+    failures, samples = tuple(known), []
+    for number, network in enumerate((*shows, *(shows[-1],) * 4)):
+        checks, failures = compare(
+            contract(learned), observation(network), amendments, failures, on_trial=True
+        )
+        at = 600.0 + 10 * (number - len(shows) - 3)
+        samples.append(Sample(at=at, checks=checks))
+    verdict = judge_samples(samples, Patience())
+    assert verdict
+    return verdict, failures
+
+
+def test_a_pod_that_is_deleted_with_its_fault_does_not_make_the_boot_sound() -> None:
+    verdict, failures = watch(BARE, BARE, NO_PODS)
+    assert verdict.outcome is Outcome.UNSURE
+    assert verdict.reasons == (OPEN, "no pod interface lxc* now, 5 before")
+    assert failures == (BrokenPromise("pods", ROLE),)
+
+
+def test_a_pod_that_is_whole_shows_that_the_fault_was_repaired() -> None:
+    verdict, failures = watch(BARE, BARE, NO_PODS, NETWORK)
+    assert (verdict.outcome, failures) == (Outcome.SOUND, ())
+
+
+def test_a_single_sample_may_show_a_pod_that_is_just_being_deleted() -> None:
+    assert watch(BARE, NO_PODS)[0].outcome is Outcome.SOUND
+
+
+def test_a_later_fault_is_remembered_beside_one_that_nothing_shows_any_more() -> None:
+    _, failures = watch(BARE, BARE, replace(NO_PODS, links=()))
+    assert [one for one in failures if one.check in {"links", "pods"}] == [
+        BrokenPromise("links", "link: eth0"), BrokenPromise("pods", ROLE)
+    ]  # fmt: skip
+
+
+def test_a_fault_that_stays_is_worse_and_is_remembered_by_its_verdict() -> None:
+    verdict, failures = watch(BARE)
+    assert verdict.outcome is Outcome.WORSE
+    assert failures_of(verdict) == failures == (BrokenPromise("pods", ROLE),)
+    assert failures_of(None) == ()
+
+
+def test_a_later_verification_of_the_same_boot_remembers_it_too() -> None:
+    worse, _ = watch(BARE)
+    unsure, _ = watch(NO_PODS, known=failures_of(worse))
+    assert (unsure.outcome, unsure.reasons[0]) == (Outcome.UNSURE, OPEN)
+    again, _ = watch(NO_PODS, known=failures_of(unsure))
+    assert again.reasons == unsure.reasons
+    assert watch(NETWORK, known=failures_of(again))[0].outcome is Outcome.SOUND
+
+
+def test_what_the_operator_ignores_is_remembered_no_more() -> None:
+    ignored = Amendments(ignore=("pods: *",))
+    verdict, failures = watch(NO_PODS, known=(BrokenPromise("pods", ROLE),), amendments=ignored)
+    assert (verdict.outcome, failures) == (Outcome.SOUND, ())
+
+
+BRIDGE = link("docker0", "bridge")
+OF_IT = route("172.17.0.0/16", device="docker0")
+IN_TABLE = route("default", device="docker0", table=7)
+BY_TABLE = rule(7)
+ON_IT = on("docker0", "ingress", "cil_from_netdev")
+LASTING = Sysctl(name="net.ipv4.conf.eth0.forwarding", value="1")
+NOWHERE = route("10.9.0.0/16", device="", kind="blackhole", table=9)
+TO_NOWHERE = rule(9)
+FROM_IT = rule(254, input_link="docker0")
+SHOWN = Gateway(link="eth0", address="10.0.0.1", answers=True)
+WHOLE = replace(
+    NETWORK,
+    links=(*NETWORK.links, BRIDGE),  # type: ignore[misc]
+    routes=(DEFAULT, OF_IT, IN_TABLE, NOWHERE),
+    rules=(RULE, BY_TABLE, FROM_IT, TO_NOWHERE),
+    attachments=(*NETWORK.attachments, ON_IT),  # type: ignore[misc]
+    gateways=(SHOWN,),
+)
+
+
+@pytest.mark.parametrize(
+    ("check", "broken", "gone"),
+    [
+        ("roles", {"attachments": NETWORK.attachments}, {}),
+        ("routes", {"routes": (DEFAULT, IN_TABLE, NOWHERE)}, {"routes": (DEFAULT, NOWHERE)}),
+        ("rules", {"rules": (RULE, FROM_IT, TO_NOWHERE)}, {"routes": (DEFAULT, NOWHERE)}),
+        ("rules", {"rules": (RULE, BY_TABLE, TO_NOWHERE)}, {}),
+    ],
+)
+def test_a_device_that_goes_takes_no_fault_with_it(
+    check: str, broken: dict[str, object], gone: dict[str, object]
+) -> None:
+    ill = replace(WHOLE, **broken)  # type: ignore[arg-type]
+    away = replace(ill, links=NETWORK.links, **gone)  # type: ignore[arg-type]
+    verdict, failures = watch(ill, ill, away, learned=WHOLE)
+    assert verdict.outcome is Outcome.UNSURE
+    assert check in {failure.check for failure in failures}
+    assert watch(ill, ill, away, WHOLE, learned=WHOLE)[0].outcome is Outcome.SOUND
+    assert watch(away, learned=WHOLE)[0].outcome is Outcome.SOUND, "it never failed in this boot"
+
+
+@pytest.mark.parametrize(
+    "lost",
+    [
+        {"routes": (DEFAULT, OF_IT, IN_TABLE)},
+        {"rules": (RULE, BY_TABLE, FROM_IT)},
+        {"attachments": without(WHOLE, CONNECT).attachments},
+    ],
+)
+def test_what_needs_no_device_was_repaired_once_it_is_back(lost: dict[str, object]) -> None:
+    ill = replace(WHOLE, **lost)  # type: ignore[arg-type]
+    assert watch(ill, learned=WHOLE)[0].outcome is Outcome.WORSE
+    assert watch(ill, ill, WHOLE, learned=WHOLE)[0].outcome is Outcome.SOUND
+
+
+def test_a_gateway_that_was_silent_has_to_answer() -> None:
+    silent = replace(WHOLE, gateways=(replace(SHOWN, answers=False),))
+    forgotten = replace(WHOLE, gateways=())
+    assert watch(silent, silent, forgotten, learned=WHOLE)[0].outcome is Outcome.UNSURE
+    assert watch(silent, silent, forgotten, WHOLE, learned=WHOLE)[0].outcome is Outcome.SOUND
+
+
+def test_a_setting_that_goes_with_its_device_was_not_put_right() -> None:
+    right = replace(NETWORK, sysctls=(LASTING,))
+    wrong = replace(NETWORK, sysctls=(replace(LASTING, value="0"),))
+    gone = replace(NETWORK, sysctls=())
+    assert watch(wrong, wrong, gone, learned=right)[0].outcome is Outcome.UNSURE
+    assert watch(wrong, wrong, right, learned=right)[0].outcome is Outcome.SOUND
+
+
+def test_routes_to_other_nodes_do_not_go_with_anything() -> None:
+    many = tuple(route(f"10.{n}.0.0/24", protocol=BIRD) for n in range(3))
+    learned = replace(NETWORK, routes=(DEFAULT, *many))
+    lost = replace(NETWORK, routes=(DEFAULT,))
+    assert watch(lost, lost, learned, learned=learned)[0].outcome is Outcome.SOUND
+
+
+# --- agents -------------------------------------------------------------------------------------
+
+
+def agent(age: float, restarts: int = 0) -> Cni:
+    one = Agent(name="cilium-agent", age=age, restarts=restarts, image="")
+    return Cni(configuration=None, agents=(one,))
+
+
+def follow_agent(
+    known: Sequence[BrokenPromise], cni: Cni
+) -> tuple[Check, tuple[BrokenPromise, ...]]:
+    learned = contract()
+    learned = replace(learned, cni=replace(learned.cni, agents=("cilium-agent",)))
+    seen = observation(cni=cni)
+    checks, failures = compare(learned, seen, NO_AMENDMENTS, tuple(known), on_trial=True)
+    return next(check for check in checks if check.name == "agents"), failures
+
+
+def test_a_crash_loop_is_not_over_because_its_logs_or_its_pod_are_gone() -> None:
+    known: tuple[BrokenPromise, ...] = ()
+    for age in (5, 10):
+        check, known = follow_agent(known, agent(age, restarts=4))
+        assert (check.answer, check.may_recover) == (CheckAnswer.FAIL, True)
+    check, known = follow_agent(known, agent(30))
+    assert (check.answer, check.may_recover) == (CheckAnswer.NO_VERDICT, True)
+    assert check.reasons == ("cilium-agent did not stay up earlier in this boot",)
+    assert follow_agent(known, agent(120)) == (Check(name="agents", answer=CheckAnswer.PASS), ())
+
+
+def test_an_agent_that_had_not_started_yet_has_not_failed() -> None:
+    known: tuple[BrokenPromise, ...] = ()
+    for _ in range(3):
+        check, known = follow_agent(known, QUIET)
+        assert (check.answer, known) == (CheckAnswer.FAIL, ())
+    assert follow_agent(known, agent(30))[0].answer is CheckAnswer.PASS
+
+
+# --- many ---------------------------------------------------------------------------------------
+
+
+def test_of_many_only_the_first_are_told() -> None:
+    many = [BrokenPromise("pods", f"{number}") for number in range(MAX_REASONS + 1)]
+    (found,) = keep_undecided((Check(name="pods", answer=CheckAnswer.PASS),), many)
+    assert len(found.reasons) == MAX_REASONS + 1
+    assert found.reasons[-1] == "... and 1 more of the check «pods»"
+    assert len(found.broken) == MAX_REASONS + 1
+
+
+def test_what_could_not_be_read_forgets_nothing() -> None:
+    blind = replace(NETWORK, links=Unknown("EPERM"))
+    assert watch(blind, known=(BrokenPromise("pods", ROLE),))[1] == (BrokenPromise("pods", ROLE),)

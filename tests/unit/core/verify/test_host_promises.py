@@ -1,0 +1,176 @@
+"""Tests which lines the host promises, and that it promises nothing of pods or people."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from tests.unit.core.verify.host_states import (
+    ROOT,
+    SERVER,
+    UUID,
+    card,
+    fstab,
+    gpu,
+    kernel,
+    mirror,
+    mounted,
+    pci,
+)
+from trialboot.core.facts import Unknown
+from trialboot.core.record import parse, plain
+from trialboot.core.verify.host_facts import BusDevice, HostState, MountedFileSystem
+from trialboot.core.verify.host_promises import devices_of, kernel_health_of, mounts_of, raids_of
+
+Derive = Callable[[HostState], Any]
+ALL: tuple[Derive, ...] = (devices_of, mounts_of, raids_of, kernel_health_of)
+
+
+def lines(derive: Derive, state: HostState) -> list[str]:
+    return [promise.line for promise in derive(state)]
+
+
+def test_healthy_server_promises_each_kind() -> None:
+    assert [line for derive in ALL for line in lines(derive, SERVER)] == [
+        "device: gpu 10de:20b5: 1 with nvidia",
+        "device: network 8086:1572: 2 with i40e",
+        "mount: /: ext4",
+        "mount: /data: xfs",
+        f"raid: {UUID}: md0, raid1 with 2 in sync",
+        "kernel: no bad page",
+        "kernel: no lockup",
+        "kernel: no oops",
+    ]
+
+
+def test_empty_state_promises_nothing() -> None:
+    assert [derive(HostState()) for derive in ALL] == [(), (), (), ()]
+
+
+def test_promises_open_with_keys_of_a_later_release() -> None:
+    for promise in (one for derive in ALL for one in derive(SERVER)):
+        assert parse(type(promise), {**plain(promise), "later": 1}) == promise
+
+
+@pytest.mark.parametrize(
+    ("derive", "part"),
+    [
+        (devices_of, "devices"),
+        (mounts_of, "mounts"),
+        (mounts_of, "boot_mounts"),
+        (raids_of, "raids"),
+        (raids_of, "boot_raids"),
+        (kernel_health_of, "kernel"),
+    ],
+)
+def test_unreadable_part_gives_unknown(derive: Derive, part: str) -> None:
+    unread: dict[str, Any] = {part: Unknown("denied")}
+    assert derive(replace(SERVER, **unread)) == Unknown("denied")
+
+
+def virtual(alias: str) -> BusDevice:
+    return BusDevice(address="0", alias=alias, driver="some")
+
+
+@pytest.mark.parametrize(
+    ("device", "model"),
+    [
+        (pci("144d:a80a", "0108", "nvme"), "storage 144d:a80a"),
+        (pci("1077:2261", "0c04", "qla2xxx"), "storage 1077:2261"),
+        (pci("15b3:101b", "0207", "mlx5_core"), "network 15b3:101b"),
+        (pci("15b3:1003", "0280", "mlx4_core"), "network 15b3:1003"),
+        (pci("1077:7322", "0c06", "ib_qib"), "network 1077:7322"),
+        (pci("10de:2684", "0300", "nvidia"), "gpu 10de:2684"),
+        (pci("1002:744c", "0300", "amdgpu"), "gpu 1002:744c"),
+        (pci("8086:46d1", "0300", "i915"), "gpu 8086:46d1"),
+        (pci("1002:740f", "0380", "amdgpu"), "gpu 1002:740f"),
+        (pci("8086:37c8", "0b40", "c6xx"), "accelerator 8086:37c8"),
+        (pci("1da3:1020", "1200", "habanalabs"), "accelerator 1da3:1020"),
+        (pci("8086:a1af", "0c03", "xhci_hcd"), "usb-controller 8086:a1af"),
+        (virtual("virtio:d00000001v00001AF4"), "network virtio-net"),
+        (virtual("virtio:d00000002v00001AF4"), "storage virtio-blk"),
+        (virtual("virtio:d00000008v00001AF4"), "storage virtio-scsi"),
+        (virtual("vmbus:635161f83edfc546913ff2d2f965ed0e"), "network hyperv-net"),
+        (virtual("vmbus:d96361baa104294db60572e2ffb1dc7f"), "storage hyperv-scsi"),
+        (virtual("vmbus:1df6c444444400449d52802e27ede19f"), "bus hyperv-pci"),
+        (virtual("xen:vif"), "network xen-vif"),
+        (virtual("xen:vbd"), "storage xen-vbd"),
+    ],
+)
+def test_device_that_carries_work_is_promised(device: BusDevice, model: str) -> None:
+    expected = f"device: {model}: 1 with {device.driver}"
+    assert lines(devices_of, HostState(devices=(device,))) == [expected]
+
+
+@pytest.mark.parametrize(
+    "device",
+    [
+        pci("1a03:2000", "0300", "ast"),
+        pci("8086:2723", "0280", "iwlwifi"),
+        pci("8086:a348", "0403", "snd_hda_intel"),
+        pci("8086:a1a3", "0c05", "i801_smbus"),
+        pci("8086:a190", "0604", "pcieport"),
+        virtual("virtio:d00000005v00001AF4"),
+        card(""),
+        card("iavf", is_virtual_function=True),
+        *(card(name) for name in ("vfio-pci", "uio_pci_generic", "pci-stub", "pciback")),
+    ],
+)
+def test_device_that_may_lose_its_driver_is_not_promised(device: BusDevice) -> None:
+    assert devices_of(HostState(devices=(device,))) == ()
+
+
+def test_devices_of_one_model_share_a_line() -> None:
+    state = HostState(devices=(gpu(), gpu("nouveau"), gpu("vfio-pci")))
+    assert lines(devices_of, state) == ["device: gpu 10de:20b5: 2 with nouveau or nvidia"]
+
+
+@pytest.mark.parametrize(
+    "mount",
+    [
+        mounted("/mnt/by-hand"),
+        mounted("/var/lib/kubelet/pods/1/volumes/kubernetes.io~csi/pvc-1/mount", "ext4"),
+        mounted("/usr/lib/modules", "ext4"),
+        mounted("/snap/core/17", "squashfs"),
+        mounted("/snap/core/17", "fuse.snapfuse"),
+        mounted("/snap/core/17", "autofs"),
+        mounted("/var/lib/kubelet/pods/1/volumes/pvc-1/mount", "zfs", "tank/pvc-1"),
+        mounted("/var/lib/rancher/k3s/agent/containerd/snapshots/7", "zfs", "tank/7"),
+        mounted("/run/k3s/rootfs", "zfs", "tank/7"),
+        mounted("/tank/.zfs/snapshot/monday", "zfs", "tank@monday"),
+    ],
+)
+def test_mount_of_a_pod_a_person_or_a_snap_is_not_promised(mount: MountedFileSystem) -> None:
+    state = HostState(mounts=(ROOT, mount), boot_mounts=fstab("/snap/core/17"))
+    assert lines(mounts_of, state) == ["mount: /: ext4"]
+
+
+def test_dataset_that_holds_the_kubelets_folder_is_promised() -> None:
+    state = HostState(mounts=(mounted("/var/lib/kubelet", "zfs", "tank/kubelet"),))
+    assert lines(mounts_of, state) == ["mount: /var/lib/kubelet: zfs"]
+
+
+def test_read_only_mount_is_promised_as_such() -> None:
+    state = HostState(mounts=(mounted("/", "erofs", is_read_only=True),))
+    assert lines(mounts_of, state) == ["mount: /: erofs, read-only"]
+
+
+@pytest.mark.parametrize(
+    ("state", "is_promised"),
+    [
+        (HostState(raids=(mirror("sda1"),)), True),
+        (HostState(raids=(mirror(),), boot_raids=(UUID,)), False),
+        (HostState(raids=(mirror("loop0", is_on_local_disks=False),)), False),
+        (HostState(raids=(mirror("sdx", is_on_local_disks=False),), boot_raids=(UUID,)), True),
+    ],
+)
+def test_only_arrays_of_the_host_are_promised(state: HostState, is_promised: bool) -> None:
+    assert bool(raids_of(state)) is is_promised
+
+
+def test_fault_that_this_boot_had_is_not_promised_absent() -> None:
+    state = HostState(kernel=kernel(14, 9, 12))
+    assert lines(kernel_health_of, state) == ["kernel: no bad page", "kernel: no oops"]

@@ -1,0 +1,320 @@
+"""Which pings a node sends, and what their errors mean. No packet leaves: the errors are data."""
+
+from collections.abc import Callable
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.verify.recorded import recorded
+from tests.unit.core.verify.samples import route
+from trialboot.core.facts import Unknown
+from trialboot.core.verify.cluster_view import Backend, ClusterView, NodePod, Service
+from trialboot.core.verify.facts import or_empty
+from trialboot.core.verify.peers import Peer
+from trialboot.core.verify.ping_plan import (
+    MAX_MEMBERS,
+    LocalPod,
+    PingOrder,
+    Surroundings,
+    awaits_dns_pods,
+    order_of,
+    plan_pings,
+    results_of,
+    untried_groups,
+    ways_by_sender,
+)
+from trialboot.core.verify.pings import Group, Ping, judge_pings, remembered_pings
+from trialboot.core.verify.proof import Means, Way
+
+HERE, THERE = Backend(address="10.244.8.5", node="n1"), Backend(address="10.244.50.5", node="n2")
+API = Service(address="10.96.0.1", port=443, backends=(Backend(address="10.0.0.2"),))
+DNS = Service(address="10.96.0.10", port=53, backends=(THERE,))
+CLUSTER = ClusterView(is_of_this_boot=True, api_service=API, dns_service=DNS)
+ORDER = PingOrder(api=API, dns=DNS)
+FLANNEL = Surroundings(
+    network=recorded("flannel-vxlan")[0],
+    pods=(LocalPod(addresses=(HERE.address,), programs=("coredns",)),),
+)
+CILIUM = Surroundings(
+    network=recorded("cilium-vxlan")[0],
+    pods=(LocalPod(addresses=("10.77.1.9",), programs=("responder",), endpoint="lxc_health"),),
+    nodes=(
+        Peer(name="n1", addresses=("10.77.1.149", "10.77.1.9")),
+        Peer(name="n2", addresses=("10.77.2.80", "10.77.2.9")),
+        Peer(name="joining", addresses=()),
+    ),
+)
+
+
+def send(
+    order: PingOrder, around: Surroundings, is_lost: Callable[[Way], object] = lambda _: False
+) -> tuple[Ping, ...]:
+    plan = plan_pings(order, around)
+    errors = {
+        (sender, way): "no answer" if is_lost(way) else ""
+        for sender, ways in ways_by_sender(plan).items()
+        for way in ways
+    }
+    return results_of(plan, errors)
+
+
+def names(pings: tuple[Ping, ...], group: Group) -> list[str]:
+    return [ping.names[0] for ping in pings if ping.group is group]
+
+
+def failures(before: tuple[Ping, ...], now: tuple[Ping, ...]) -> list[str]:
+    failed, _, _ = judge_pings(now, remembered_pings(before, ()))
+    return [reason.partition(";")[0] for reason in failed]
+
+
+# --- the order ----------------------------------------------------------------------------------
+
+
+def test_only_services_that_can_answer_are_ordered() -> None:
+    assert order_of(CLUSTER, ("x",)) == replace(ORDER, ignore=("x",))
+    assert order_of(Unknown("away"), ()) == order_of(None, ()) == PingOrder()
+    headless, moving = replace(API, address="None"), replace(DNS, backends=())
+    assert order_of(replace(CLUSTER, api_service=headless, dns_service=moving), ()) == PingOrder()
+
+
+def test_a_known_service_that_cannot_be_tried_is_reported() -> None:
+    before, now = remembered_pings(send(ORDER, FLANNEL), ()), send(PingOrder(), FLANNEL)
+    moving = replace(CLUSTER, dns_service=replace(DNS, backends=()))
+    assert list(untried_groups(now, moving, before, ())) == [
+        "not tried: reach: cluster DNS over IPv4, because it has no ready backend"
+    ]
+    assert list(untried_groups(now, Unknown("away"), before, ("*DNS*",))) == [
+        "not tried: reach: API Service over IPv4, because the API server does not answer"
+    ]
+    assert list(untried_groups(now, moving, (), ())) == []
+    for cluster in (CLUSTER, None, replace(CLUSTER, dns_service=None)):
+        assert list(untried_groups(now, cluster, before, ())) == []
+
+
+def test_dns_is_awaited_only_while_its_pods_may_be_starting_here() -> None:
+    before = ("ping dns IPv4 from any pod",)
+    pod = NodePod(uid="1", name="kube-system/coredns-1")
+    starting = replace(CLUSTER, dns_service=replace(DNS, backends=()), pods=(pod,))
+    assert awaits_dns_pods(starting, before, ())
+    assert not awaits_dns_pods(starting, (), ())
+    assert not awaits_dns_pods(starting, before, ("reach: cluster DNS*",))
+    for cluster in (
+        Unknown("away"),
+        replace(starting, dns_service=DNS),
+        replace(starting, pods=()),
+        replace(starting, pods=(replace(pod, is_ready=True), replace(pod, in_host_network=True))),
+    ):
+        assert not awaits_dns_pods(cluster, before, ())
+
+
+def test_a_known_group_without_a_result_is_reported() -> None:
+    before = remembered_pings(send(PingOrder(), FLANNEL), ())
+    assert [line.partition(",")[0] for line in untried_groups((), None, before, ())] == [
+        "not tried: reach: other nodes over IPv4",
+        "not tried: reach: full MTU over IPv4",
+        "not tried: reach: pod egress over IPv4",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("pattern", "group"),
+    [
+        ("reach: own pods over IPv4", Group.PODS),
+        ("reach: other nodes*", Group.NODES),
+        ("reach: full MTU*", Group.FULL_SIZE),
+        ("reach: API Service*", Group.API),
+        ("reach: cluster DNS*", Group.DNS),
+        ("reach: pod egress*", Group.EGRESS),
+    ],
+)
+def test_an_ignored_group_is_not_pinged(pattern: str, group: Group) -> None:
+    pings = send(replace(ORDER, ignore=(pattern,)), FLANNEL)
+    assert {ping.group for ping in pings} == set(Group) - {group}
+
+
+def test_the_record_of_an_earlier_release_fails_no_new_line_and_gains_them() -> None:
+    released = ("ping nodes IPv4 10.244.50.0", "ping pods IPv4 coredns")
+    lost = send(ORDER, FLANNEL, lambda way: way.port or way.size or way.source)
+    assert judge_pings(lost, released)[0] == []
+    assert {*released, "ping api IPv4 connects"} < {
+        *remembered_pings(send(ORDER, FLANNEL), released)
+    }
+
+
+# --- other nodes --------------------------------------------------------------------------------
+
+
+def test_cilium_names_the_other_nodes_and_one_address_of_each_is_enough() -> None:
+    pings = send(PingOrder(), CILIUM, lambda way: way.address == "10.77.2.9")
+    assert [(p.names, p.answered) for p in pings if p.group is Group.NODES] == [(("n2",), True)]
+
+
+def test_without_its_own_addresses_a_node_does_not_take_itself_for_another() -> None:
+    blind = replace(CILIUM, network=replace(CILIUM.network, addresses=Unknown("netlink")), pods=())
+    assert send(PingOrder(), blind) == ()
+
+
+def test_in_a_large_cluster_the_known_nodes_are_pinged_first() -> None:
+    nodes = tuple(Peer(name=f"n{n:03}", addresses=(f"10.77.2.{n}",)) for n in range(200))
+    before = ("ping nodes IPv4 n199", "ping full-size IPv4 n030 at 1400")
+    pings = send(PingOrder(), replace(CILIUM, nodes=nodes, before=before))
+    assert names(pings, Group.NODES)[:2] == ["n199", "n000"]
+    assert len(names(pings, Group.NODES)) == MAX_MEMBERS
+    assert [name[:4] for name in names(pings, Group.FULL_SIZE)][:2] == ["n030", "n199"]
+    assert len(names(pings, Group.FULL_SIZE)) == 8
+
+
+def test_dns_pods_stand_for_their_nodes_wherever_they_move() -> None:
+    calico = Surroundings(network=recorded("calico")[0])
+
+    def on(*nodes: int) -> PingOrder:
+        pods = tuple(Backend(address=f"10.244.{n}.5", node=f"n{n}") for n in nodes)
+        return PingOrder(dns=replace(DNS, backends=pods))
+
+    before = send(on(2), calico)
+    lost = send(on(3, 4), calico, lambda way: way.address != DNS.address)
+    assert failures(before, lost) == [
+        "no pod network of another node answers over IPv4 (2 asked: n3, n4)"
+    ]
+    assert failures(before, send(on(3, 4), calico, lambda way: way.means is Means.ECHO)) == []
+
+
+# --- the full MTU -------------------------------------------------------------------------------
+
+
+def with_mtu(mtu: int, before: tuple[Ping, ...]) -> Surroundings:
+    links = tuple(replace(link, mtu=mtu) for link in or_empty(FLANNEL.network.links))
+    network = replace(FLANNEL.network, links=links)
+    return replace(FLANNEL, network=network, before=remembered_pings(before, ()))
+
+
+def test_the_size_that_answered_before_is_sent_over_a_smaller_link() -> None:
+    before = send(PingOrder(), FLANNEL)
+    now = send(PingOrder(), with_mtu(1230, before), lambda way: way.size > 1230)
+    assert names(now, Group.FULL_SIZE) == ["10.244.50.0 at 1450", "10.244.77.0 at 1450"]
+    (failure,) = failures(before, now)
+    assert failure.startswith("other nodes answer small packets, but none of the full MTU")
+
+
+def test_a_larger_size_is_tried_but_was_not_promised() -> None:
+    before = send(PingOrder(), FLANNEL)
+    now = send(PingOrder(), with_mtu(65536, before), lambda way: way.size > 1450)
+    assert names(now, Group.FULL_SIZE)[0] == "10.244.50.0 at 65535"
+    assert failures(before, now) == []
+
+
+def test_a_node_that_is_down_says_nothing_about_the_mtu() -> None:
+    pings = send(PingOrder(), FLANNEL, lambda way: way.address == "10.244.50.0")
+    assert names(pings, Group.FULL_SIZE) == ["10.244.77.0 at 1450"]
+
+
+def test_a_node_without_a_route_gets_no_full_size_packet() -> None:
+    unrouted = replace(CILIUM, network=replace(CILIUM.network, routes=()))
+    assert names(send(PingOrder(), unrouted), Group.FULL_SIZE) == []
+
+
+# --- DNS ----------------------------------------------------------------------------------------
+
+
+def dns_on(*backends: Backend) -> PingOrder:
+    return PingOrder(dns=replace(DNS, backends=backends))
+
+
+@pytest.mark.parametrize(
+    ("earlier", "has_policy", "later", "fails"),
+    [
+        ((THERE,), False, (THERE,), True),
+        ((THERE,), False, (HERE,), True),
+        ((HERE,), False, (HERE, THERE), True),
+        ((HERE, THERE), False, (THERE,), True),
+        ((HERE,), False, (THERE,), False),
+        ((HERE, THERE), True, (THERE,), False),
+        ((HERE, THERE), True, (HERE,), True),
+    ],
+)
+def test_dns_on_other_nodes_counts_only_if_it_has_answered_from_there(
+    earlier: tuple[Backend, ...], has_policy: bool, later: tuple[Backend, ...], fails: bool
+) -> None:
+    before = send(dns_on(*earlier), FLANNEL, lambda w: has_policy and w.address == THERE.address)
+    now = send(dns_on(*later), FLANNEL, lambda way: way.means is Means.DNS)
+    silence = "the cluster's DNS does not answer over IPv4 (10.96.0.10 port 53: no answer)"
+    assert failures(before, now) == ([silence] if fails else [])
+
+
+def test_one_flow_to_a_service_is_enough() -> None:
+    pings = send(ORDER, FLANNEL, lambda way: way.address.startswith("10.96.") and way.flow < 2)
+    assert all(ping.answered for ping in pings)
+
+
+# --- egress -------------------------------------------------------------------------------------
+
+
+def test_the_api_server_does_not_hide_a_loss_at_the_gateway() -> None:
+    lost = send(ORDER, FLANNEL, lambda way: way.source and way.address == "10.0.0.1")
+    (failure,) = failures(send(ORDER, FLANNEL), lost)
+    assert failure.endswith("(from cni0 to the gateway 10.0.0.1: no answer")
+
+
+def test_the_api_server_replaces_a_gateway_that_ignores_pings_unless_it_is_this_node() -> None:
+    def targets(order: PingOrder) -> list[str]:
+        return names(send(order, FLANNEL, lambda way: way.address == "10.0.0.1"), Group.EGRESS)
+
+    assert targets(ORDER) == ["from cni0 to the API server", "from flannel.1 to the API server"]
+    assert targets(PingOrder(api=replace(API, backends=(Backend(address="10.0.0.11"),)))) == []
+
+
+def test_only_the_cnis_own_endpoint_sends_and_it_may_have_ended() -> None:
+    assert set(ways_by_sender(plan_pings(ORDER, FLANNEL))) == {""}
+    plan = plan_pings(PingOrder(), CILIUM)
+    ways = ways_by_sender(plan)
+    assert ways["lxc_health"] == [Way(means=Means.ECHO, address="172.31.7.1")]
+    pings = results_of(plan, {("", way): "" for way in ways[""]})
+    assert names(pings, Group.EGRESS) == ["from cilium_host to the gateway"]
+
+
+def test_each_source_sends_to_one_target_of_its_own_family() -> None:
+    more = (route("default", gateway=gateway) for gateway in ("fd00::1", "172.31.7.9"))
+    network = replace(CILIUM.network, routes=(*or_empty(CILIUM.network.routes), *more))
+    servers = (Backend(address="10.0.0.2"), Backend(address="10.0.0.3"))
+    order = PingOrder(api=replace(API, backends=servers))
+    plan = plan_pings(order, replace(CILIUM, network=network))
+    targets = {ping.ways[0].address for ping in plan if ping.group is Group.EGRESS}
+    assert targets == {"172.31.7.1", "10.0.0.2"}
+
+
+# --- what is sent -------------------------------------------------------------------------------
+
+
+def test_plain_routes_lead_to_the_bridges_of_other_nodes() -> None:
+    pings = send(PingOrder(), Surroundings(network=recorded("flannel-host-gw")[0]))
+    assert names(pings, Group.NODES) == ["10.244.27.1", "10.244.84.1"]
+
+
+def test_an_address_from_outside_that_is_not_usable_gets_no_packet() -> None:
+    odd = ("127.0.0.1", "169.254.1.1", "a name")
+    backends = tuple(Backend(address=address) for address in (*odd, HERE.address))
+    order = PingOrder(api=replace(API, backends=backends), dns=replace(DNS, backends=backends))
+    around = replace(FLANNEL, nodes=(Peer(name="n2", addresses=odd),))
+    assert {way.address for way in ways_by_sender(plan_pings(order, around))[""]}.isdisjoint(odd)
+    assert order_of(ClusterView(is_of_this_boot=True), ()) == PingOrder()
+
+
+def test_each_query_asks_for_the_name_of_the_dns_service() -> None:
+    ways = ways_by_sender(plan_pings(ORDER, FLANNEL))[""]
+    assert {way.name for way in ways if way.means is Means.DNS} == {DNS.address}
+
+
+def test_a_dns_pod_that_answers_only_queries_says_nothing_about_the_mtu() -> None:
+    pings = send(ORDER, FLANNEL, lambda w: w.means is Means.ECHO and w.address == THERE.address)
+    assert "n2 at 1450" not in names(pings, Group.FULL_SIZE)
+
+
+def test_dns_pods_are_asked_directly_even_if_other_nodes_are_ignored() -> None:
+    order = replace(dns_on(HERE, THERE), ignore=("reach: other nodes*",))
+    (ping,) = (ping for ping in send(order, FLANNEL) if ping.group is Group.DNS)
+    assert (ping.names, ping.why) == (("from any pod", "from a pod on another node"), "")
+
+
+def test_a_silent_service_is_not_known_by_what_its_pods_answer_directly() -> None:
+    pings = send(dns_on(HERE, THERE), FLANNEL, lambda way: way.address == DNS.address)
+    assert [ping.names for ping in pings if ping.group is Group.DNS] == [("from any pod",)]

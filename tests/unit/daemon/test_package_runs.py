@@ -1,0 +1,223 @@
+"""The journal on disk: notes and package lists are let go only once they are remembered."""
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+
+from tests.fakes.folder import folder_host, write
+from tests.fakes.locks import held
+from tests.unit.report.test_state import outlook
+from trialboot.core.errors import StoreError
+from trialboot.core.facts import BootId, Unknown
+from trialboot.core.packages.change import PackageChange
+from trialboot.core.packages.transaction import State
+from trialboot.daemon.package_runs import JOURNAL, MAX_BYTES, PackageRuns
+from trialboot.host.record_repair import losses
+from trialboot.readers.spool import FOLDER
+from trialboot.writers import store
+
+BOOT = BootId("boot-now")
+APT = 777
+TIME = "2026-01-01T00:00:00Z"
+KERNEL = "linux-image-6.2 - - none < 6.2 amd64 none /a.deb"
+
+
+class Place:
+    """A host that is a folder, with an apt that lives or not."""
+
+    def __init__(self, root: Path) -> None:
+        self.root = root
+        self.host = folder_host(root)
+        (root / FOLDER.lstrip("/")).mkdir(parents=True)
+        self.write("/proc/uptime", "900.00 1.00")
+        self.write(f"/proc/{APT}/stat", f"{APT} (apt-get) S {'0 ' * 18}1000 0\n")
+
+    def write(self, path: str, text: str) -> None:
+        write(self.root, path, text)
+
+    def note(self, at: int, event: str, *plan: str, chain: str = f"{APT}:apt-get") -> None:
+        lines = [f"event={event}", f"up={at}.00", f"boot={BOOT}", f"pid={at}", f"chain={chain}"]
+        lines += [f"pkg={step}" for step in plan]
+        self.write(f"{FOLDER}/{at:013}-{at}-{event}.ev", "\n".join([*lines, "end", ""]))
+
+    def notes(self) -> list[str]:
+        return sorted(path.name for path in (self.root / FOLDER.lstrip("/")).iterdir())
+
+    def runs(self) -> PackageRuns:
+        return PackageRuns(self.host, BOOT)
+
+
+def is_running(runs: PackageRuns) -> bool:
+    """Look at the processes once more, without a new note."""
+    runs.add_notes()
+    return bool(runs.manager)
+
+
+@pytest.fixture
+def place(tmp_path: Path) -> Place:
+    return Place(tmp_path)
+
+
+def test_nothing_heard_is_nothing_told(place: Place) -> None:
+    assert place.runs().add_notes() == ()
+    assert not (place.root / JOURNAL.lstrip("/")).exists()
+
+
+def test_a_run_is_under_way_from_its_begin_to_its_end(place: Place) -> None:
+    runs = place.runs()
+    place.note(300, "begin", KERNEL)
+    assert runs.add_notes()
+    assert runs.manager == "apt"
+    assert place.notes() == []
+    place.note(310, "end")
+    assert len(runs.add_notes()) == 1
+    assert (runs.touches_boot, runs.manager) == (True, "")
+
+
+def test_a_run_of_other_packages_does_not_touch_the_boot(place: Place) -> None:
+    runs = place.runs()
+    place.note(300, "begin", "vim - - none < 9 amd64 none /vim.deb")
+    place.note(310, "end")
+    runs.add_notes()
+    assert runs.touches_boot is False
+
+
+def test_the_journal_outlives_the_daemon(place: Place) -> None:
+    place.note(300, "begin", KERNEL)
+    place.runs().add_notes()
+    assert place.runs().manager == "apt"
+
+
+def test_notes_stay_while_the_journal_cannot_be_written(place: Place) -> None:
+    runs = place.runs()
+    place.note(300, "begin", KERNEL)
+    (place.root / JOURNAL.lstrip("/")).mkdir()
+    with pytest.raises(StoreError):
+        runs.add_notes()
+    assert len(place.notes()) == 1
+    (place.root / JOURNAL.lstrip("/")).rmdir()
+    assert runs.add_notes()
+    assert place.notes() == []
+
+
+def test_a_dead_leader_ends_its_run(place: Place) -> None:
+    runs = place.runs()
+    place.note(300, "begin", KERNEL)
+    runs.add_notes()
+    assert is_running(runs)
+    shutil.rmtree(place.root / f"proc/{APT}")
+    assert not is_running(runs)
+    assert runs.journal[-1].state is State.INTERRUPTED
+
+
+def test_a_run_that_nobody_leads_is_over_after_ten_silent_minutes(place: Place) -> None:
+    runs = place.runs()
+    place.note(300, "begin", KERNEL, chain="")
+    runs.add_notes()
+    place.write("/proc/uptime", "899.00 1.00")
+    assert is_running(runs)
+    place.write("/proc/uptime", "901.00 1.00")
+    assert not is_running(runs)
+    ended = runs.reconcile(outlook(), TIME)
+    assert ended is not None
+    assert ended.state is State.INTERRUPTED
+
+
+DPKG = "var/lib/dpkg/lock"
+
+
+def test_a_run_whose_leader_was_killed_goes_on_while_its_dpkg_does(place: Place) -> None:
+    runs = place.runs()
+    place.note(300, "begin", KERNEL)
+    runs.add_notes()
+    shutil.rmtree(place.root / f"proc/{APT}")
+    with held(write(place.root, DPKG)):
+        assert is_running(runs)
+        assert runs.reconcile(outlook(), TIME) is None
+        assert runs.manager == "apt"
+    assert not is_running(runs)
+    assert runs.journal[-1].why.endswith("is gone and never reported its end")
+
+
+def test_a_leader_that_stays_keeps_no_silent_run_open(place: Place) -> None:
+    runs = place.runs()
+    place.note(300, "begin", KERNEL)
+    runs.add_notes()
+    place.write("/proc/uptime", "901.00 1.00")
+    with held(write(place.root, DPKG)):
+        assert is_running(runs)
+    assert not is_running(runs)
+    assert (runs.manager, runs.journal[-1].why) == ("", "it never reported its end")
+
+
+def test_what_the_database_tells_is_remembered_before_its_list_is_accepted(place: Place) -> None:
+    runs = place.runs()
+    place.note(300, "begin", KERNEL)
+    place.note(310, "end")
+    runs.add_notes()
+    place.write(store.PACKAGES_SEEN, "newer")
+    ended = runs.reconcile(outlook(), TIME)
+    assert ended is not None
+    assert (ended.state, ended.settled) == (State.CLOSED, True)
+    assert place.host.read_text(store.PACKAGES) == "newer"
+    assert not place.host.exists(store.PACKAGES_SEEN)
+    assert runs.reconcile(outlook(), TIME) is None
+
+
+NOT_READ = Unknown("the database cannot be read")
+
+
+def test_a_list_is_not_accepted_whose_difference_nobody_told(place: Place) -> None:
+    """A snapshot saw a newer list, the daemon died, the next snapshot could read nothing."""
+    runs = place.runs()
+    store.save(place.host, store.PACKAGES, ())
+    place.write(store.PACKAGES_SEEN, "newer")
+    runs.reconcile(outlook(packages=NOT_READ), TIME)
+    assert place.host.read_text(store.PACKAGES_SEEN) == "newer"
+    change = PackageChange(name="a", architecture="all", before="1", after="2")
+    ended = runs.reconcile(outlook(packages=(change,)), TIME)
+    assert ended is not None
+    assert ended.changes == (change,)
+    assert place.host.read_text(store.PACKAGES) == "newer"
+
+
+@pytest.mark.parametrize("before", [None, "", "no list"])
+def test_the_first_list_is_accepted_as_one_to_hold_the_next_against(
+    place: Place, before: str | None
+) -> None:
+    if before is not None:
+        place.write(store.PACKAGES, before)
+    place.write(store.PACKAGES_SEEN, "first")
+    place.runs().reconcile(outlook(packages=NOT_READ), TIME)
+    assert place.host.read_text(store.PACKAGES) == "first"
+
+
+def test_a_journal_that_is_too_large_is_not_read_but_set_aside(place: Place) -> None:
+    store.save(place.host, JOURNAL, ())
+    path = place.root / JOURNAL.lstrip("/")
+    path.write_bytes(path.read_bytes().ljust(MAX_BYTES))
+    place.runs()
+    assert losses(place.host) == ()
+    path.write_bytes(path.read_bytes() + b" ")
+    place.runs()
+    assert f"has {MAX_BYTES + 1} bytes" in losses(place.host)[0]
+    assert not path.exists()
+
+
+def test_a_journal_that_cannot_be_read_is_set_aside(place: Place) -> None:
+    place.write(JOURNAL, json.dumps({"format": 9}))
+    runs = place.runs()
+    assert runs.journal == ()
+    assert "it was set aside as" in losses(place.host)[0]
+    assert list((place.root / "var/lib/trialboot").glob("transactions.json.unreadable-*"))
+
+
+def test_a_disk_on_which_no_journal_can_be_set_aside_ends_no_daemon(place: Place) -> None:
+    place.write(JOURNAL, json.dumps({"format": 9}))
+    stamp = place.host.now().strftime("%Y%m%dT%H%M%SZ")
+    place.write(f"{JOURNAL}.unreadable-{stamp}/in-its-way", "")
+    runs = place.runs()
+    assert runs.journal == ()
+    assert f"{JOURNAL} cannot be set aside: " in losses(place.host)[0]

@@ -1,0 +1,91 @@
+"""The facts of a host on which doctor finds everything in order."""
+
+from dataclasses import replace
+from typing import Final
+
+from trialboot.core.boot_set import Fingerprint
+from trialboot.core.facts import EntryId, Keepers, Package, Unknown
+from trialboot.core.loaders.menu import KNOWN_GOOD, SAVED, Menu, MenuEntry
+from trialboot.core.safety import ENVIRONMENT_BLOCK, SafetyFacts, protection
+from trialboot.features.doctor.rules.facts import (
+    AptKernels,
+    Examined,
+    GrubFiles,
+    Kept,
+    LastDrill,
+    MetricsSocket,
+    Room,
+    Watchdogs,
+)
+
+GIB: Final = 1 << 30
+WHY: Final = Unknown("it cannot be read")
+GOOD: Final = Kept(fingerprint=Fingerprint("good"), release="6.1", pinned=True)
+OURS: Final = MenuEntry(id=KNOWN_GOOD, title="trialboot: known-good", place=(0,))
+HOSTS: Final = MenuEntry(id=EntryId("debian"), title="Debian", place=(1,))
+ODD: Final = replace(HOSTS, title="Tuned", doubt="two of them")
+MENU: Final = Menu(
+    entries=(OURS, HOSTS),
+    default_spec=SAVED,
+    saved=KNOWN_GOOD,
+    known_good="good",
+    host_default="0",
+)
+BARE: Final = Menu(entries=(replace(HOSTS, place=(0,)),), default_spec="0")
+GRUB: Final = GrubFiles(script=True, before_ours=(), other_default=(), waits=False, password=False)
+SAFETY_FACTS: Final = SafetyFacts(
+    carrier=ENVIRONMENT_BLOCK,
+    against_once=(),
+    running="ro panic=10",
+    following="ro panic=10",
+    watchdogs=("iTCO_wdt",),
+    watchdog_seconds=60.0,
+    early_watchdog=True,
+)
+DOGS: Final = Watchdogs(
+    identities=("iTCO_wdt",), runtime=60.0, reboot=600.0, early=True, asked_early=True
+)
+DRILLED: Final = LastDrill(
+    at="2026-01-01T12:00:00Z", survived=True, text="this host survives a panic: back after 143 s"
+)
+LOOPBACK: Final = MetricsSocket(is_active=True, is_enabled=True, addresses=("127.0.0.1:9477",))
+
+
+def kernels(
+    running: str, *names: str, version: str = "1", held: tuple[str, ...] = ()
+) -> AptKernels:
+    """Return the kernel packages of a host with dpkg, by their names after «linux-image-»."""
+    installed = (
+        Package(name=f"linux-image-{name}", architecture="amd64", version=version)
+        for name in names
+    )
+    return AptKernels(running=running, installed=tuple(installed), held=held)
+
+
+WELL: Final = Examined(
+    kernels=kernels("6.1.0-56-amd64", "6.1.0-56-amd64", "amd64"),
+    metrics=LOOPBACK,
+    keepers=Keepers(pstore="erst"),
+    as_root=True,
+    menu=MENU,
+    uncontrolled="",
+    protection=protection(SAFETY_FACTS),
+    kept=GOOD,
+    running="ro panic=10",
+    following="ro panic=10",
+    watchdogs=DOGS,
+    grub=GRUB,
+    lockups=(("softlockup_panic", 1),),
+    boot=Room(free=GIB, needed=100 << 20),
+    root=Room(free=GIB, needed=0),
+    rescue=(),
+    gate=True,
+    autoremove="6.1",
+    secure_boot=False,
+    kexec=(),
+    rpm=False,
+    daemon="",
+    state_age=60.0,
+    rehearses=True,
+    drill=DRILLED,
+)

@@ -1,0 +1,527 @@
+"""The judgement of doctor and arm: a row a subject, and the level they add up to."""
+
+import math
+from dataclasses import replace
+from typing import Any, Final
+
+import pytest
+from hypothesis import HealthCheck, given, settings
+from hypothesis import strategies as st
+
+from tests.unit.features.doctor.rules.hosts import (
+    BARE,
+    DOGS,
+    DRILLED,
+    GOOD,
+    GRUB,
+    HOSTS,
+    LOOPBACK,
+    MENU,
+    ODD,
+    OURS,
+    SAFETY_FACTS,
+    WELL,
+    WHY,
+)
+from trialboot.core.architecture import architecture_of
+from trialboot.core.facts import Keepers, Unknown
+from trialboot.core.loaders.boot_path import BootOrder, Instead
+from trialboot.core.loaders.menu import GRUB_BLS, SYSTEMD_BOOT
+from trialboot.core.protection import Protection, against_least, is_below
+from trialboot.core.safety import SafetyFacts, against_environment_block, protection
+from trialboot.core.words import Level
+from trialboot.features.doctor.rules.diagnosis import ROWS, against_arming, diagnose
+from trialboot.features.doctor.rules.facts import Examined, Room, SeenBoard, Severity
+from trialboot.features.doctor.rules.recovery import SUBJECTS, recoveries
+
+UNREAD: Final = {"unread_running": "no kernel", "unread_wanted": "no kernel"}
+
+
+def dogs(**other: Any) -> dict[str, Any]:
+    return {"watchdogs": replace(DOGS, **other)}
+
+
+def grub(**other: Any) -> dict[str, Any]:
+    return {"grub": replace(GRUB, **other)}
+
+
+def menu(**other: Any) -> dict[str, Any]:
+    return {"menu": replace(MENU, **other)}
+
+
+def order(**other: Any) -> dict[str, Any]:
+    return {"order": BootOrder(started="a", **other)}
+
+
+def board(**other: Any) -> dict[str, Any]:
+    return {"board": SeenBoard(**{"seen": True, **other})}
+
+
+def socket(**other: Any) -> dict[str, Any]:
+    return {"metrics": replace(LOOPBACK, **other), "is_node": True}
+
+
+def kept(**other: Any) -> dict[str, Any]:
+    return {"kept": replace(GOOD, **other)}
+
+
+def test_a_host_in_order_is_fine_in_every_row() -> None:
+    found = diagnose(WELL)
+    assert (found.level, found.reasons) == (Level.FULL, ())
+    assert {made.severity for made in found.rows} == {Severity.FINE}
+    assert against_arming(found) == ()
+    assert {made.subject for made in found.rows} == set(ROWS) - {
+        "rpm host",
+        "installed files",
+        "fleet",
+    }
+
+
+def test_a_host_that_is_only_observed_is_not_advised_to_prepare_for_trials() -> None:
+    found = diagnose(replace(WELL, uncontrolled="it is lilo", rehearses=False, kept=None))
+    assert [row.found for row in found.rows if row.severity is not Severity.FINE] == ["it is lilo"]
+    assert {row.subject for row in found.rows} == {
+        "boot loader",
+        "contract",
+        "room in /",
+        "kernel updates",
+        "daemon",
+        "state file",
+        "metrics",
+    }
+
+
+def test_a_host_whose_menu_is_not_understood_hears_what_else_it_lacks() -> None:
+    """It was armed before, or will be once the menu is repaired."""
+    found = diagnose(replace(WELL, menu=WHY, uncontrolled=WHY.why))
+    assert {"known-good", "hardware watchdog"} <= {row.subject for row in found.rows}
+
+
+BELOW: Final = (
+    "protection panic-only is below boot.least_protection «full»: there is no hardware watchdog: "
+    "a hang waits for somebody"
+)
+NO_BLOCK: Final = protection(
+    replace(SAFETY_FACTS, against_once=against_environment_block("ext4", "md"))
+)
+BY_BOOT_NEXT: Final = protection(replace(SAFETY_FACTS, carrier="UEFI BootNext"))
+CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
+    "boot loader": [
+        ({"menu": WHY}, Severity.BLOCKS, "and this host stays on the known-good: it cannot"),
+        ({"menu": WHY, **kept(pinned=False)}, Severity.BLOCKS, "is not understood: it cannot"),
+        ({"menu": WHY, "instead": Instead("GRUB reads /a", "b")}, Severity.BLOCKS, "reads /a → b"),
+        ({"menu": WHY, "as_root": False}, Severity.UNKNOWN, "cannot be read"),
+        ({"uncontrolled": "it is lilo"}, Severity.BLOCKS, "it is lilo"),
+        (order(before="b", put_first="1,2"), Severity.LOWERS, "another menu → efibootmgr -o 1,2"),
+        (order(is_network=True), Severity.NOTE, "a has started this boot from a server: that one"),
+        (order(server_before="b", put_first="1,2"), Severity.NOTE, "→ leave it so on a rented"),
+        (order(unmounted="0302"), Severity.NOTE, "→ mount /dev/disk/by-partuuid/0302 /boot/efi"),
+        (order(other_esp="b"), Severity.NOTE, "b is there if a fails, and starts GRUB from an"),
+        (order(put_first="1"), Severity.FINE, "grub"),
+        ({"twin": "/dev/sdb2"}, Severity.NOTE, "first → tune2fs -U random /dev/sdb2"),
+    ],
+    "one-shot": [
+        ({}, Severity.FINE, "held by GRUB's environment block"),
+        ({"protection": BY_BOOT_NEXT}, Severity.FINE, "held by UEFI BootNext"),
+        (menu(loader=SYSTEMD_BOOT), Severity.FINE, "held by the EFI variable LoaderEntryOneShot"),
+        ({"protection": NO_BLOCK}, Severity.BLOCKS, "through md"),
+        ({"protection": Protection(level=Level.NONE)}, Severity.BLOCKS, "no one-shot"),
+        ({"protection": replace(NO_BLOCK, against_once=("a", "b"))}, Severity.BLOCKS, "a; b"),
+        ({"protection": Protection(level=Level.NONE, reasons=("c",))}, Severity.BLOCKS, "c →"),
+        ({"protection": WHY}, Severity.UNKNOWN, "cannot be read"),
+        ({"protection": WHY, "as_root": False}, Severity.UNKNOWN, "cannot be read"),
+        ({"protection": WHY, "menu": WHY}, Severity.UNKNOWN, "needs a boot loader"),
+    ],
+    "known-good": [
+        ({"kept": None}, Severity.NOTE, "none yet"),
+        ({"kept": None, **UNREAD}, Severity.BLOCKS, "no boot set of this host can be read"),
+        ({"kept": None, **UNREAD, "as_root": False}, Severity.UNKNOWN, "no kernel"),
+        ({"kept": None, **UNREAD, "menu": WHY}, Severity.NOTE, "none yet"),
+        ({"kept": None, "uncontrolled": WHY.why}, Severity.NOTE, "it needs a boot loader"),
+        ({"kept": None, "unread_running": "two fit"}, Severity.NOTE, "cannot be kept: two fit"),
+        ({"kept": None, "unread_wanted": "no kernel"}, Severity.NOTE, "none yet"),
+        (UNREAD, Severity.FINE, "its hashes match"),
+        ({"provisional": "it has never booted"}, Severity.NOTE, "provisional, and kept: it has"),
+        ({"kept": WHY}, Severity.UNKNOWN, "cannot be read"),
+        (kept(pinned=False), Severity.NOTE, "not kept yet → trialboot arm"),
+        ({"kept": None, "provisional": "never"}, Severity.NOTE, "first one is provisional: never"),
+        (kept(damage=WHY), Severity.UNKNOWN, "intact is not known"),
+        (kept(damage=("vmlinuz is gone",)), Severity.LOWERS, "vmlinuz is gone"),
+    ],
+    "known-good entry": [
+        ({"menu": WHY}, None, ""),
+        ({"grub": WHY}, Severity.UNKNOWN, "cannot be read"),
+        (grub(script=False), Severity.BLOCKS, "09_trialboot does not run"),
+        (grub(before_ours=("/etc/grub.d/06_x",)), Severity.BLOCKS, "/etc/grub.d/06_x"),
+        ({"kept": WHY}, Severity.UNKNOWN, "cannot be read"),
+        ({"kept": None, "menu": BARE}, Severity.FINE, "none is needed yet"),
+        (kept(pinned=False), Severity.FINE, "none is needed yet"),
+        ({"menu": BARE}, Severity.LOWERS, "no entry"),
+        (menu(entries=()), Severity.LOWERS, "no entry"),
+        ({"grub": None}, Severity.FINE, "in the menu"),
+        (kept(entry_has_booted=False), Severity.NOTE, "not known to boot → trialboot drill panic"),
+        (menu(entries=(replace(OURS, place=(2,)), HOSTS)), Severity.LOWERS, "«Debian» comes"),
+        (menu(loader=GRUB_BLS, entries=(replace(OURS, place=(2,)), HOSTS)), Severity.FINE, "menu"),
+    ],
+    "default": [
+        ({"menu": WHY}, None, ""),
+        ({"following": WHY}, Severity.BLOCKS, "boots next is not known: it cannot be read"),
+        (grub(other_default=("/etc/default/grub.d/z.cfg",)), Severity.BLOCKS, "z.cfg"),
+        (menu(sets_default="custom.cfg, line 1"), Severity.BLOCKS, "line 1 overrides"),
+        (menu(default_spec="0"), Severity.BLOCKS, "not saved"),
+        (menu(loader=GRUB_BLS, default_spec="0"), Severity.BLOCKS, "; grub2-mkconfig -o /boot/"),
+        (menu(loader=GRUB_BLS, sets_default="custom.cfg"), Severity.BLOCKS, "; grub2-mkconfig"),
+        (menu(saved="debian"), Severity.NOTE, "«debian»"),
+        ({"menu": BARE}, Severity.FINE, "the host's own"),
+        ({"grub": None, "menu": replace(MENU, loader=SYSTEMD_BOOT)}, Severity.FINE, "known-good"),
+    ],
+    "entries": [
+        ({"menu": WHY}, None, ""),
+        (menu(entries=()), None, ""),
+        (menu(entries=(OURS, ODD)), Severity.NOTE, "«Tuned»: two"),
+        (menu(entries=(ODD, HOSTS, ODD)), Severity.NOTE, "«Tuned», and 1 more"),
+    ],
+    "menu": [
+        ({"grub": None}, None, ""),
+        ({"grub": WHY}, None, ""),
+        (grub(waits=True), Severity.LOWERS, "for ever"),
+        (grub(password=True), Severity.LOWERS, "password"),
+        ({"grub": None, **menu(loader=SYSTEMD_BOOT, waits="a key")}, Severity.LOWERS, "a key"),
+    ],
+    "room in /boot": [
+        ({"boot": WHY}, Severity.UNKNOWN, "cannot be read"),
+        ({"boot": Room(free=99 << 20, needed=100 << 20)}, Severity.LOWERS, "99 MiB free"),
+        ({"boot": Room(free=0, needed=0), "rpm": True}, Severity.LOWERS, "→ remove old kernels"),
+        ({"boot": Room(free=9 << 20, needed=0)}, Severity.LOWERS, "9 MiB free"),
+    ],
+    "panic= of this boot": [
+        ({"running": WHY}, Severity.UNKNOWN, "cannot be read"),
+        ({"running": "ro"}, Severity.LOWERS, "panic= is not on the running"),
+        ({"running": "panic=0"}, Severity.LOWERS, "panic=0 on the running"),
+        ({"running": "ro"}, Severity.LOWERS, "→ set from the next boot on"),
+    ],
+    "panic= of the next boot": [
+        ({"following": WHY}, Severity.UNKNOWN, "cannot be read"),
+        ({"following": "ro"}, Severity.LOWERS, "panic= is not on the next"),
+        ({"following": "ro", **menu(loader=SYSTEMD_BOOT)}, Severity.LOWERS, "/etc/kernel/cmdline"),
+        ({"following": "ro", **menu(loader=GRUB_BLS)}, Severity.LOWERS, "→ install grubby"),
+        (
+            {"following": "ro", "has_grubby": True, **menu(loader=GRUB_BLS)},
+            Severity.LOWERS,
+            "→ trialboot doctor --set panic",
+        ),
+    ],
+    "hardware watchdog": [
+        (dogs(identities=WHY), Severity.UNKNOWN, "cannot be read"),
+        (dogs(identities=("Software Watchdog",)), Severity.LOWERS, "no hardware watchdog"),
+    ],
+    "RuntimeWatchdogSec": [
+        (dogs(runtime=WHY), Severity.UNKNOWN, "cannot be read"),
+        (dogs(runtime=math.inf), Severity.FINE, "after the device's own time"),
+        (dogs(runtime=0.0, asked_early=False), Severity.LOWERS, "is off"),
+        (dogs(runtime=0.0, asked_runtime=True), Severity.LOWERS, "→ systemctl daemon-reexec"),
+        (dogs(runtime=0.0, identities=(), asked_early=False), Severity.LOWERS, "is off"),
+    ],
+    "watchdog in the initrd": [
+        (dogs(early=WHY), Severity.UNKNOWN, "cannot be read"),
+        (dogs(early=False), Severity.LOWERS, "before systemd waits → update-initramfs -u"),
+        ({**dogs(early=False), "has_dracut": True}, Severity.LOWERS, "→ dracut -f"),
+        (dogs(early=False, asked_early=False), Severity.LOWERS, "before systemd"),
+    ],
+    "RebootWatchdogSec": [
+        (dogs(reboot=WHY), Severity.UNKNOWN, "cannot be read"),
+        (dogs(reboot=0.0), Severity.NOTE, "off"),
+    ],
+    "lockups": [
+        ({"lockups": ()}, None, ""),
+        ({"lockups": (("hung_task_panic", 0),)}, Severity.NOTE, "hung_task_panic off"),
+        ({"lockups": (("a", 0), ("b", 1), ("c", 0))}, Severity.NOTE, "kernel.a=1 kernel.c=1 >"),
+    ],
+    "emergency and rescue": [
+        ({"rescue": WHY}, Severity.UNKNOWN, "cannot be read"),
+        ({"rescue": ("emergency",)}, Severity.LOWERS, "emergency not enabled"),
+    ],
+    "room in /": [
+        ({"root": WHY}, Severity.UNKNOWN, "cannot be read"),
+        ({"root": Room(free=9 << 20, needed=0)}, Severity.LOWERS, "9 MiB free"),
+    ],
+    "boot-complete.target": [({"gate": False}, Severity.NOTE, "does not wait")],
+    "autoremove": [
+        ({"autoremove": None}, None, ""),
+        ({"kept": None}, None, ""),
+        (kept(pinned=False), None, ""),
+        ({"autoremove": WHY}, Severity.UNKNOWN, "cannot be read"),
+        ({"autoremove": ""}, Severity.LOWERS, "apt may remove the packages of 6.1"),
+    ],
+    "crash evidence": [
+        ({"keepers": None}, None, ""),
+        ({"keepers": Keepers(pstore="erst", kdump=True)}, Severity.FINE, "(erst) and kdump"),
+        (
+            {"keepers": Keepers(watchdog=True)},
+            Severity.NOTE,
+            "looks like a power cut; the watchdog",
+        ),
+    ],
+    "drill": [
+        ({"kept": None}, None, ""),
+        (kept(pinned=False), None, ""),
+        ({"drill": None}, Severity.NOTE, "none yet"),
+        ({"drill": DRILLED}, Severity.FINE, "2026-01-01: this host survives a panic"),
+        ({"drill": replace(DRILLED, survived=False)}, Severity.NOTE, "2026-01-01"),
+    ],
+    "contract": [
+        ({"no_trial": None}, None, ""),
+        ({"no_trial": "its agents are young"}, Severity.NOTE, "tried yet: its agents are young"),
+    ],
+    "rehearsal": [
+        (
+            {"rehearses": False, "architecture": architecture_of("riscv64")},
+            Severity.NOTE,
+            "not possible on riscv64 yet",
+        ),
+        ({"rehearses": None}, None, ""),
+        ({"rehearses": True}, Severity.FINE, "rehearsed before a reboot"),
+        ({"rehearses": False}, Severity.NOTE, "QEMU is not installed"),
+        ({"rehearses": False, "rpm": True}, Severity.NOTE, "QEMU is not installed → "),
+        ({"untried": "3 of 4 objects"}, Severity.NOTE, "but only in part: 3 of 4 objects"),
+    ],
+    "daemon": [
+        ({"daemon": "no bus"}, Severity.LOWERS, "(no bus): no trial would be judged → systemctl"),
+        ({"daemon": "no bus", "has_units": False}, Severity.LOWERS, "→ install trialboot's"),
+        ({"daemon": "no bus", "invalid": "mod"}, Severity.LOWERS, "→ correct the configuration"),
+    ],
+    "kernel updates": [
+        ({"kernels": None}, None, ""),
+        ({"kernels": WHY}, Severity.UNKNOWN, "read"),
+    ],
+    "units": [
+        ({"disabled": ("a.service", "b.service")}, Severity.LOWERS, "enable a.service b.service"),
+        ({"disabled": ("trialboot-metrics.socket",)}, Severity.FINE, "each boot starts them"),
+        ({"disabled": ("a.service",), "daemon": "no bus"}, None, ""),
+        ({"has_units": False}, None, ""),
+    ],
+    "metrics": [
+        ({"metrics": None}, None, ""),
+        ({"metrics": WHY}, Severity.UNKNOWN, "cannot be read"),
+        ({}, Severity.FINE, "served on 127.0.0.1:9477"),
+        (socket(), Severity.NOTE, "cannot reach them → trialboot doctor --set metrics"),
+        (socket(addresses=("127.0.0.1:9477", "10.0.0.1:9477")), Severity.FINE, "10.0.0.1:9477"),
+        (socket(is_active=False), Severity.NOTE, "listens on 127.0.0.1:9477 → systemctl status"),
+        (socket(is_active=False, is_enabled=False), Severity.NOTE, "→ systemctl enable --now"),
+        (
+            socket(is_active=False, addresses=("127.0.0.1:9477", "0.0.0.0:9477")),
+            Severity.NOTE,
+            "put an empty «ListenStream=» before yours",
+        ),
+    ],
+    "state file": [
+        ({"state_age": WHY}, Severity.UNKNOWN, "cannot be read"),
+        ({"state_age": 7200.0}, Severity.NOTE, "120 min old"),
+    ],
+    "installed files": [
+        ({"is_current": True}, Severity.FINE, "those of this build"),
+        ({"is_current": False}, Severity.NOTE, "those of another build"),
+        ({"is_current": WHY}, Severity.UNKNOWN, "cannot be read"),
+    ],
+    "fleet": [
+        ({"board": None}, None, ""),
+        ({"board": WHY}, Severity.UNKNOWN, "cannot be read"),
+        (board(seen=False), Severity.NOTE, "no rollout board"),
+        (board(mistakes=("soak: a", "gate: b")), Severity.NOTE, "board: soak: a; gate: b → "),
+        (board(), Severity.FINE, "take turns"),
+        (board(has_policies=True), Severity.FINE, "take turns"),
+        (board(has_policies=False), Severity.NOTE, "any node could"),
+        (board(trouble="no right"), Severity.NOTE, "here: no right"),
+    ],
+    "kexec": [({"kexec": ("a kernel is staged",)}, Severity.NOTE, "a kernel is staged")],
+    "Secure Boot": [
+        ({"secure_boot": None}, None, ""),
+        ({"secure_boot": WHY}, Severity.UNKNOWN, "cannot be read"),
+        ({"secure_boot": True}, Severity.NOTE, "on"),
+    ],
+    "rpm host": [
+        ({"rpm": True}, Severity.NOTE, "fixtures"),
+        ({"menu": replace(BARE, loader=GRUB_BLS)}, Severity.NOTE, "fixtures"),
+        ({"menu": WHY}, None, ""),
+    ],
+}
+
+
+def test_every_row_has_its_cases() -> None:
+    assert set(CASES) == set(ROWS)
+
+
+@pytest.mark.parametrize(
+    ("subject", "other", "wanted", "words"),
+    [(subject, *case) for subject, cases in CASES.items() for case in cases],
+)
+def test_a_row_says_what_was_found(
+    subject: str, other: dict[str, Any], wanted: Severity | None, words: str
+) -> None:
+    made = ROWS[subject](replace(WELL, **other))
+    assert (made.severity if made else None) is wanted
+    assert words in (f"{made.found} → {made.remedy}" if made else "")
+
+
+@pytest.mark.parametrize(
+    ("ground", "level"),
+    [
+        ({}, Level.FULL),
+        ({"early_watchdog": False}, Level.PANIC_ONLY),
+        ({"early_watchdog": WHY}, Level.PANIC_ONLY),
+        ({"watchdog_seconds": 0.0}, Level.PANIC_ONLY),
+        ({"watchdogs": ()}, Level.PANIC_ONLY),
+        ({"running": "ro"}, Level.USERSPACE_ONLY),
+        ({"following": WHY, "watchdogs": ()}, Level.USERSPACE_ONLY),
+        ({"against_once": ("nothing",)}, Level.NONE),
+        ({"against_once": ("nothing",), "running": "ro"}, Level.NONE),
+        ({"carrier": "an own block on /dev/sda1"}, Level.FULL),
+    ],
+)
+def test_the_level_is_the_least_of_its_ground(ground: dict[str, Any], level: Level) -> None:
+    found = protection(replace(SAFETY_FACTS, **ground))
+    assert found.level is level
+    assert bool(found.reasons) is (level is not Level.FULL)
+    assert bool(found.carrier) is (level is not Level.NONE)
+
+
+@pytest.mark.parametrize(
+    ("file_system", "device", "words"),
+    [
+        ("ext4", "partition", ""),
+        ("vfat", "partition", ""),
+        ("ext4", "lvm", "through lvm"),
+        ("ext4", WHY, "the device of /boot/grub is not known"),
+        ("btrfs", "partition", "on btrfs"),
+        (WHY, "partition", "the file system of /boot/grub is not known"),
+    ],
+)
+def test_where_grub_cannot_write_its_block_is_told(
+    file_system: str | Unknown, device: str | Unknown, words: str
+) -> None:
+    found = against_environment_block(file_system, device)
+    assert bool(found) is bool(words)
+    assert words in " ".join(found)
+
+
+@pytest.mark.parametrize(
+    ("other", "failure", "answer", "next_step"),
+    [
+        ({"daemon": "no bus"}, "lost network", "no", "systemctl enable --now trialbootd.service"),
+        ({"rescue": ("emergency",)}, "emergency mode", "no", "systemctl enable trialboot-stand"),
+        ({"running": "", "following": ""}, "kernel panic", "no", "trialboot doctor --set panic"),
+        ({"running": ""}, "kernel panic", "partly", "set from the next boot on"),
+        (dogs(identities=(), runtime=0.0), "hang", "no", "no hardware watchdog found"),
+        (dogs(runtime=0.0, early=False), "hang", "no", "trialboot doctor --set watchdog"),
+        (dogs(early=False), "hang", "partly", "update-initramfs"),
+        (dogs(runtime=WHY), "hang", "unknown", "RuntimeWatchdogSec of systemd is not known"),
+    ],
+)
+def test_missing_safeguard_affects_one_failure_and_names_the_first_step(
+    other: dict[str, Any], failure: str, answer: str, next_step: str
+) -> None:
+    rows = diagnose(replace(WELL, **other)).rows
+    (found,) = (each for each in recoveries(rows) if each.recovers != "yes")
+    assert (found.failure, found.recovers) == (failure, answer)
+    assert found.next_step.startswith(next_step)
+
+
+def test_recoveries_depend_on_existing_rows() -> None:
+    assert set(ROWS) >= SUBJECTS
+
+
+def test_nobody_arms_what_could_not_go_back() -> None:
+    assert against_arming(diagnose(replace(WELL, protection=NO_BLOCK))) == (
+        "one-shot: GRUB cannot write its environment block through md",
+    )
+    assert against_arming(diagnose(replace(WELL, protection=WHY))) == (
+        "what this host can survive is not known: it cannot be read",
+    )
+
+
+@pytest.mark.parametrize(
+    ("found", "least", "words"),
+    [
+        (protection(SAFETY_FACTS), Level.FULL, ""),
+        (protection(replace(SAFETY_FACTS, watchdogs=())), Level.PANIC_ONLY, ""),
+        (
+            protection(replace(SAFETY_FACTS, watchdogs=())),
+            Level.FULL,
+            BELOW,
+        ),
+        (NO_BLOCK, Level.USERSPACE_ONLY, "GRUB cannot write its environment block through md"),
+        (Protection(level=Level.NONE), Level.USERSPACE_ONLY, "no one-shot can be relied on"),
+        (Protection(level=Level.NONE, reasons=("why",)), Level.USERSPACE_ONLY, "why"),
+        (WHY, Level.USERSPACE_ONLY, "what this host can survive is not known: it cannot be read"),
+    ],
+)
+def test_the_least_protection_is_held_against_the_level(
+    found: Protection | Unknown, least: Level, words: str
+) -> None:
+    assert against_least(found, least) == ((words,) if words else ())
+
+
+def test_levels_are_ordered_from_the_best() -> None:
+    levels = [Level.FULL, Level.PANIC_ONLY, Level.USERSPACE_ONLY, Level.NONE]
+    for at, level in enumerate(levels):
+        assert [is_below(other, level) for other in levels] == [n > at for n in range(4)]
+
+
+@st.composite
+def hosts(draw: st.DrawFn) -> Examined:
+    """Give any host whose level is that of its own ground, as a real one's is."""
+    # Where the loader is only read, no row depends on the level: a test of its own is above.
+    made = replace(draw(st.from_type(Examined)), uncontrolled="")
+    ground = draw(st.from_type(SafetyFacts))
+    if isinstance(made.protection, Unknown):
+        return made
+    return replace(
+        made,
+        protection=protection(ground),
+        running=ground.running,
+        following=ground.following,
+        watchdogs=replace(
+            made.watchdogs,
+            identities=ground.watchdogs,
+            runtime=ground.watchdog_seconds,
+            early=ground.early_watchdog,
+        ),
+    )
+
+
+DECIDING: Final = {
+    "one-shot",
+    "panic= of this boot",
+    "panic= of the next boot",
+    "hardware watchdog",
+    "RuntimeWatchdogSec",
+    "watchdog in the initrd",
+}
+
+
+@settings(
+    max_examples=300, suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large]
+)
+@given(hosts())
+def test_rows_and_level_never_contradict(seen: Examined) -> None:
+    found = diagnose(seen)
+    order = [list(Severity).index(made.severity) for made in found.rows]
+    assert order == sorted(order), "the worst first"
+    subjects = [made.subject for made in found.rows]
+    assert len(set(subjects)) == len(subjects)
+    deciding = {made.subject: made.severity for made in found.rows if made.subject in DECIDING}
+    assert set(deciding) == DECIDING
+    assert (found.level is Level.FULL) is (set(deciding.values()) == {Severity.FINE})
+    assert (found.level is Level.NONE) is (deciding["one-shot"] is Severity.BLOCKS)
+    assert bool(found.reasons) is (found.level is not Level.FULL)
+    if not against_arming(found):
+        assert isinstance(found.level, Level)
+        assert found.level is not Level.NONE
+        assert Severity.BLOCKS not in {made.severity for made in found.rows}
+
+
+@settings(max_examples=200)
+@given(st.from_type(Protection), st.sampled_from(Level))
+def test_what_is_below_the_least_always_has_an_obstacle(found: Protection, least: Level) -> None:
+    below = is_below(found.level, least) or found.level is Level.NONE
+    assert bool(against_least(found, least)) is below

@@ -1,0 +1,251 @@
+"""Doctor's look at a host: each part by itself, and nothing is remembered."""
+
+import os
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.fakes import kubelet, pki
+from tests.fakes.apiserver import ApiServer
+from tests.fakes.folder import folder_host
+from tests.system.packages import STARTED_BY_BOOT
+from tests.unit.boot_hosts import protected
+from tests.unit.cli.shell import Shell
+from tests.unit.screens.verdicts import with_an_old_library, with_cilium
+from tests.unit.workers.debian_host import OLD, Debian, debian
+from trialboot.core.errors import HostError
+from trialboot.core.facts import Unknown
+from trialboot.core.gate.board import Membership
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.words import Level
+from trialboot.features.doctor.examination import examine
+from trialboot.features.doctor.rules.diagnosis import diagnose
+from trialboot.features.doctor.rules.facts import Examined, Kept, Room, SeenBoard
+from trialboot.workers import snapshot
+from trialboot.writers import store
+from trialboot.writers.vault import boot_sets
+from trialboot.writers.vault.boot_sets import Sources
+
+
+def look(host: Debian) -> Examined:
+    return examine(host.host)
+
+
+def keep_what_runs(host: Debian, *, pinned: bool) -> None:
+    snapshot.work(host.host)
+    found: Any = store.load(host.host, store.OUTLOOK, Outlook)
+    good = found.running.boot_set
+    boot_sets.keep(
+        host.host,
+        good,
+        Sources(
+            kernel=f"/boot/vmlinuz-{OLD}",
+            initrds=(f"/boot/initrd.img-{OLD}",),
+            firmware="/lib/firmware",
+        ),
+    )
+    trial = Trial(known_good=good, pinned=pinned)
+    store.save_decision(host.host, Decision(trial=trial))
+
+
+def test_a_debian_host_is_looked_at_in_all_its_parts(tmp_path: Path) -> None:
+    seen = look(debian(tmp_path))
+    assert seen.as_root is (os.geteuid() == 0)
+    assert (seen.uncontrolled, seen.kept, seen.daemon) == ("", None, "")
+    assert isinstance(seen.running, str)
+    assert "panic=10" in seen.running
+    assert seen.following == seen.running.partition(" ")[2]
+    assert isinstance(seen.boot, Room)
+    sizes = [f"boot/vmlinuz-{OLD}", f"boot/initrd.img-{OLD}"]
+    assert seen.boot.needed == sum((tmp_path / name).stat().st_size for name in sizes)
+    found = diagnose(seen)
+    assert found.level is Level.PANIC_ONLY
+    assert not (tmp_path / "var/lib/trialboot").exists()
+
+
+def test_the_known_good_is_hashed_where_it_lies(tmp_path: Path) -> None:
+    host = debian(tmp_path)
+    keep_what_runs(host, pinned=False)
+    kept = look(host).kept
+    assert isinstance(kept, Kept)
+    assert (kept.release, kept.pinned, kept.damage) == (OLD, False, ())
+    assert not kept.entry_has_booted
+    keep_what_runs(host, pinned=True)
+    kept = look(host).kept
+    assert isinstance(kept, Kept)
+    # It lies whole in the vault, and no menu has its entry.
+    assert kept.damage == ("the boot menu has no entry for the known-good any more",)
+    (tmp_path / f"boot/trialboot/{kept.fingerprint}/vmlinuz").write_text("other")
+    kept = look(host).kept
+    assert isinstance(kept, Kept)
+    assert isinstance(kept.damage, tuple)
+    assert "vmlinuz has changed since it was kept" in kept.damage[0]
+
+
+def test_a_known_good_that_cannot_be_looked_at_is_not_taken_for_whole(tmp_path: Path) -> None:
+    host = debian(tmp_path)
+    keep_what_runs(host, pinned=True)
+    (tmp_path / "proc/version").unlink()
+    kept = look(host).kept
+    assert isinstance(kept, Kept)
+    assert isinstance(kept.damage, Unknown)
+
+
+def test_a_record_that_is_not_understood_is_left_where_it_is(tmp_path: Path) -> None:
+    host = debian(tmp_path)
+    record = host.write("/var/lib/trialboot/decision.json", "garbage")
+    assert isinstance(look(host).kept, Unknown)
+    assert record.read_text() == "garbage"
+
+
+def test_files_of_the_next_boot_that_are_gone_are_not_known(tmp_path: Path) -> None:
+    host = debian(tmp_path)
+    (tmp_path / f"boot/initrd.img-{OLD}").unlink()
+    seen = look(host)
+    assert isinstance(seen.boot, Unknown)
+    assert isinstance(seen.watchdogs.early, Unknown)
+
+
+def test_without_a_menu_each_part_says_so_by_itself(tmp_path: Path) -> None:
+    host = debian(tmp_path)
+    shutil.rmtree(tmp_path / "boot/grub")
+    seen = look(host)
+    assert isinstance(seen.menu, Unknown)
+    assert isinstance(seen.protection, Unknown)
+    assert isinstance(seen.following, Unknown)
+    assert isinstance(seen.watchdogs.early, Unknown)
+    assert seen.grub is None
+
+
+def test_the_daemon_and_the_age_of_its_state_are_told(tmp_path: Path) -> None:
+    host = debian(tmp_path)
+    assert isinstance(look(host).state_age, Unknown)
+    state = host.write(store.STATE_FILE, "{}")
+    then = host.host.now().timestamp() - 90
+    os.utime(state, (then, then))
+    assert look(host).state_age == 90.0
+
+    def nobody(*_: Any, **__: Any) -> Any:
+        raise HostError("nobody has the name")
+
+    seen = examine(folder_host(tmp_path, call=nobody))
+    assert seen.daemon == "nobody has the name"
+    assert isinstance(seen.watchdogs.runtime, Unknown)
+
+
+def test_programs_that_no_kernel_can_be_asked_about_are_told(tmp_path: Path) -> None:
+    host = debian(tmp_path)
+    assert look(host).untried == ""
+    with_cilium(host.host)
+    assert look(host).untried == ""
+    with_an_old_library(host.host)
+    assert look(host).untried.startswith("3 of 4 objects could not be tried: bpf_lxc.o, ")
+
+
+def test_unit_without_its_link_is_disabled(tmp_path: Path) -> None:
+    host = debian(tmp_path)
+    for unit in (Path(__file__).parents[4] / "systemd").glob("trialboot*"):
+        if unit.suffix != ".example":
+            host.write(f"/usr/lib/systemd/system/{unit.name}", unit.read_text())
+    assert set(look(host).disabled) == STARTED_BY_BOOT
+    host.write("/etc/systemd/system/multi-user.target.wants/trialbootd.service", "")
+    host.write("/usr/lib/systemd/system/sysinit.target.wants/trialboot-mark.service", "")
+    enabled = {"trialbootd.service", "trialboot-mark.service"}
+    assert set(look(host).disabled) == STARTED_BY_BOOT - enabled
+
+
+# --- the rollout board ---------------------------------------------------------------------------
+
+
+@pytest.fixture(scope="module")
+def keys(tmp_path_factory: pytest.TempPathFactory) -> pki.PKI:
+    return pki.make(tmp_path_factory.mktemp("pki"))
+
+
+@pytest.fixture
+def server(keys: pki.PKI) -> Iterator[ApiServer]:
+    with ApiServer(keys) as api_server:
+        api_server.add_node("node-a")
+        yield api_server
+
+
+@pytest.fixture
+def node(tmp_path: Path, keys: pki.PKI, server: ApiServer) -> Debian:
+    """Give a host with a kubelet's credential for the API server."""
+    kubelet.install(tmp_path, keys, server.url)
+    return debian(tmp_path)
+
+
+def test_a_host_without_a_credential_asks_no_board(tmp_path: Path) -> None:
+    assert examine(debian(tmp_path).host).board is None
+
+
+@pytest.mark.parametrize(
+    "text", ["node.enabled = false", 'fleet.lock = "https://lock.example"', "mod = 1"]
+)
+def test_a_node_that_asks_no_board_has_none(node: Debian, text: str) -> None:
+    node.write("/etc/trialboot/trialboot.toml", text)
+    assert examine(node.host).board is None
+
+
+def test_board_is_found_as_soon_as_it_is_applied(node: Debian, server: ApiServer) -> None:
+    assert look(node).board == SeenBoard(seen=False)
+    server.add_board()
+    assert look(node).board == SeenBoard(seen=True, has_policies=True)
+    assert server.writes == []
+    assert not node.host.exists(store.STATE)
+
+
+def test_deleted_board_is_gone_whatever_the_node_remembers(
+    node: Debian, server: ApiServer
+) -> None:
+    store.save(node.host, store.MEMBERSHIP, Membership(seen=True))
+    server.add_board()
+    server.cluster.board = None
+    assert look(node).board == SeenBoard(seen=False)
+
+
+def test_mistakes_in_the_boards_settings_are_read(node: Debian, server: ApiServer) -> None:
+    server.add_board({"soak": "an hour"})
+    board = look(node).board
+    assert isinstance(board, SeenBoard)
+    assert board.mistakes == (
+        "soak: «an hour» is not a duration such as 1h30m, so one day is used",
+    )
+
+
+def test_silent_server_is_never_taken_for_a_missing_board(node: Debian, server: ApiServer) -> None:
+    server.refuse_connections()
+    assert isinstance(look(node).board, Unknown)
+    store.save(node.host, store.MEMBERSHIP, Membership(seen=True))
+    board = look(node).board
+    assert isinstance(board, SeenBoard)
+    assert "did not answer" in board.trouble
+
+
+def test_lost_right_to_read_a_known_board_is_trouble(node: Debian) -> None:
+    store.save(node.host, store.MEMBERSHIP, Membership(seen=True))
+    board = look(node).board
+    assert isinstance(board, SeenBoard)
+    assert "nodes have no right to read" in board.trouble
+
+
+def test_unreadable_record_does_not_count_as_no_board(node: Debian) -> None:
+    for path in (store.MEMBERSHIP, f"{store.STATE}/copies/fleet.json"):
+        node.write(path, "garbage")
+    assert isinstance(look(node).board, Unknown)
+
+
+def test_arm_shows_the_board_and_has_the_daemon_poll_it(
+    tmp_path: Path, keys: pki.PKI, server: ApiServer
+) -> None:
+    shell = Shell(protected(tmp_path))
+    kubelet.install(tmp_path, keys, server.url)
+    server.add_board()
+    assert shell.run("arm") == 0
+    assert "fleet: the nodes take turns on the rollout board" in shell.err
+    assert shell.asked == ["Reload", "LookAtBoard"]

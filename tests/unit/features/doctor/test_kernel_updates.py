@@ -1,0 +1,49 @@
+"""The kernel packages of dpkg and the excludes of dnf, as doctor reads them."""
+
+from pathlib import Path
+
+from tests.fakes.folder import folder_host, write
+from trialboot.core.facts import Package, Unknown
+from trialboot.features.doctor.kernel_updates import read_kernels
+from trialboot.features.doctor.rules.facts import AptKernels, DnfKernels
+
+STATUS = """\
+Package: curl
+Status: install ok installed
+Version: 8
+
+Package: linux-image-6.1.0-55-amd64
+Status: deinstall ok config-files
+Version: 6.1.169-1
+
+Package: linux-image-amd64
+Status: hold ok installed
+Architecture: amd64
+Version: 6.1.170-1
+Description: Linux for 64-bit PCs (meta-package)
+ Version: not a field
+"""
+DNF_CONF = "[main]\n#exclude=a\nexcludepkgs = kernel*, b c\n\n[other]\nexclude=d\n"
+
+
+def test_held_package_is_installed_and_removed_one_is_not(tmp_path: Path) -> None:
+    write(tmp_path, "/proc/version", "Linux version 6.1.0-56-amd64 (a@b) #1\n")
+    write(tmp_path, "/var/lib/dpkg/status", STATUS)
+    assert read_kernels(folder_host(tmp_path), is_rpm=False) == AptKernels(
+        running="6.1.0-56-amd64",
+        installed=(Package(name="linux-image-amd64", architecture="amd64", version="6.1.170-1"),),
+        held=("linux-image-amd64",),
+    )
+
+
+def test_only_the_main_section_of_dnf_excludes_everywhere(tmp_path: Path) -> None:
+    write(tmp_path, "/proc/version", "Linux version 6.11.4 (a@b) #1\n")
+    write(tmp_path, "/etc/dnf/dnf.conf", DNF_CONF)
+    found = read_kernels(folder_host(tmp_path), is_rpm=True)
+    assert found == DnfKernels(running="6.11.4", excluded=("kernel*", "b", "c"))
+
+
+def test_missing_database_differs_from_an_unreadable_one(tmp_path: Path) -> None:
+    assert read_kernels(folder_host(tmp_path), is_rpm=False) is None
+    (tmp_path / "var/lib/dpkg/status").mkdir(parents=True)
+    assert isinstance(read_kernels(folder_host(tmp_path), is_rpm=False), Unknown)

@@ -1,0 +1,212 @@
+"""What a trial relies on: GRUB's settings, lockups, disk space, units, kexec, Secure Boot."""
+
+from pathlib import Path
+
+import pytest
+
+from tests.unit.boot_hosts import BootHost
+from tests.unit.loaders.host_folder import OURS, PLAIN
+from trialboot.core.facts import Unknown
+from trialboot.features.doctor import safeguards
+from trialboot.features.doctor.rules.facts import GrubFiles
+from trialboot.features.doctor.safeguards import asks_for_password, scripts_before_ours
+from trialboot.host.door import Host
+from trialboot.writers import apt_protection
+
+SECURE = "/sys/firmware/efi/efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c"
+
+
+def section(script: str, *lines: str) -> str:
+    body = "".join(f"{line}\n" for line in lines)
+    return f"### BEGIN /etc/grub.d/{script} ###\n{body}### END /etc/grub.d/{script} ###\n"
+
+
+@pytest.fixture
+def node(tmp_path: Path) -> BootHost:
+    made = BootHost(tmp_path)
+    made.write("/boot/grub/grub.cfg", PLAIN)
+    made.write("/etc/grub.d/09_trialboot").chmod(0o755)
+    return made
+
+
+# --- GRUB ---------------------------------------------------------------------------------------
+
+
+def test_debians_own_menu_is_in_nobodys_way(node: BootHost) -> None:
+    fine = GrubFiles(script=True, before_ours=(), other_default=(), waits=False, password=False)
+    assert safeguards.read_grub_files(node.host) == fine
+    node.write("/boot/grub/grub.cfg", OURS)
+    assert safeguards.read_grub_files(node.host) == fine
+
+
+def test_a_script_that_does_not_run_is_seen(node: BootHost) -> None:
+    (node.root / "etc/grub.d/09_trialboot").chmod(0o644)
+    assert not safeguards.read_grub_files(node.host).script
+
+
+def test_scripts_before_ours_are_named() -> None:
+    text = (
+        section("00_header", "set timeout=5")
+        + section("06_mine", "menuentry 'x' {", "}")
+        + section("08_more", "\tsubmenu 'y' {", "}")
+        + section("09_trialboot", "menuentry 'ours' {", "}")
+        + section("10_linux", "menuentry 'theirs' {", "}")
+    )
+    assert scripts_before_ours(text) == ("/etc/grub.d/06_mine", "/etc/grub.d/08_more")
+    assert scripts_before_ours(PLAIN) == ()
+
+
+def test_only_files_after_ours_replace_the_default(node: BootHost) -> None:
+    for name, text in {
+        "00-a.cfg": "GRUB_DEFAULT=0\n",
+        "trialboot-panic.cfg": "GRUB_CMDLINE_LINUX=x\n",
+        "trialboot.cfg": "GRUB_DEFAULT=saved\n",
+        "x.cfg": "# GRUB_DEFAULT=0\n",
+        "y.cfg": "  export GRUB_DEFAULT=0\n",
+        "y-1.cfg": "GRUB_SAVEDEFAULT='true'\n",
+        "y-2.cfg": "GRUB_SAVEDEFAULT=false\n",
+        "z.cfg.off": "GRUB_DEFAULT=0\n",
+    }.items():
+        node.write(f"/etc/default/grub.d/{name}", text)
+    found = safeguards.read_grub_files(node.host)
+    assert found.other_default == ("/etc/default/grub.d/y-1.cfg", "/etc/default/grub.d/y.cfg")
+
+
+def test_a_menu_that_waits_for_ever_is_seen(node: BootHost) -> None:
+    node.write("/boot/grub/grub.cfg", PLAIN.replace("set timeout=5", "set timeout=-1"))
+    assert safeguards.read_grub_files(node.host).waits
+
+
+def test_a_password_counts_where_the_hosts_own_entries_ask_for_it() -> None:
+    locked = f'set superusers="root"\npassword_pbkdf2 root grub.x\n{OURS}'
+    assert asks_for_password(locked)
+    free = locked.replace("--class gnu-linux", "--class gnu-linux --unrestricted")
+    assert not asks_for_password(free)
+    assert not asks_for_password(OURS)
+    assert not asks_for_password(f'set superusers=""\n{OURS}')
+
+
+def test_a_menu_that_cannot_be_read_is_not_known(node: BootHost) -> None:
+    (node.root / "boot/grub/grub.cfg").unlink()
+    assert "/boot/grub/grub.cfg" in safeguards.read_grub_files(node.host).why
+
+
+# --- the host -----------------------------------------------------------------------------------
+
+
+def test_settings_that_this_kernel_does_not_have_are_left_out(node: BootHost) -> None:
+    assert safeguards.read_lockups(node.host) == ()
+    node.write("/proc/sys/kernel/softlockup_panic", "1\n")
+    node.write("/proc/sys/kernel/hung_task_panic", "garbage\n")
+    assert safeguards.read_lockups(node.host) == (("softlockup_panic", 1),)
+
+
+def test_room_is_asked_for_where_the_folder_will_be(node: BootHost) -> None:
+    found = safeguards.read_room(node.host, "/var/lib/trialboot", 7)
+    assert (found.needed, found.free > 0) == (7, True)
+
+
+def test_room_that_cannot_be_asked_for_is_not_known() -> None:
+    assert isinstance(safeguards.read_room(Host(root=Path("/nowhere/at/all")), "/x"), Unknown)
+
+
+def test_units_are_there_by_their_links(node: BootHost) -> None:
+    missing = safeguards.read_rescue(node.host)
+    assert len(missing) == 3
+    assert not safeguards.has_gate(node.host)
+    links = (*missing, "boot-complete.target.requires/trialboot-boot-check.service")
+    for link in links:
+        place = node.root / "etc/systemd/system" / link
+        place.parent.mkdir(parents=True, exist_ok=True)
+        place.symlink_to("/usr/lib/systemd/system/x.service")
+    assert safeguards.read_rescue(node.host) == ()
+    assert safeguards.has_gate(node.host)
+
+
+def test_what_apt_keeps_is_read_as_it_was_written(node: BootHost) -> None:
+    def kept() -> str | Unknown | None:
+        return safeguards.read_kept_by_apt(node.host, apt_protection.FOLDER, apt_protection.FILE)
+
+    assert kept() is None
+    (node.root / apt_protection.FOLDER.lstrip("/")).mkdir(parents=True)
+    assert kept() == ""
+    apt_protection.protect(node.host, "6.12.1+deb13-amd64")
+    assert kept() == "6.12.1+deb13-amd64"
+    before = 'APT::NeverAutoRemove { "^linux-.*-6[.]12[.]1[+]deb13-amd64$"; };\n'
+    node.write(apt_protection.FILE, before)
+    assert kept() == "6.12.1+deb13-amd64"
+    node.write(apt_protection.FILE, "// nothing\n")
+    assert kept() == ""
+    (node.root / apt_protection.FILE.lstrip("/")).unlink()
+    (node.root / apt_protection.FILE.lstrip("/")).mkdir()
+    assert isinstance(kept(), Unknown)
+
+
+def test_reasons_to_skip_the_boot_loader_are_named(node: BootHost) -> None:
+    assert safeguards.read_kexec(node.host) == ()
+    node.write("/sbin/kexec")
+    node.write("/etc/init.d/kexec")
+    node.write("/sys/kernel/kexec_loaded", "1\n")
+    node.write("/etc/default/kexec", "LOAD_KEXEC=false\n")
+    assert safeguards.read_kexec(node.host) == ("a kernel is staged by kexec",)
+    node.write("/etc/default/kexec", 'LOAD_KEXEC="true"\n')
+    assert len(safeguards.read_kexec(node.host)) == 2
+    mask = node.write("/usr/lib/systemd/system/kexec.service")  # as Debian 12 has it now
+    mask.unlink()
+    mask.symlink_to("/dev/null")
+    assert safeguards.read_kexec(node.host) == ("a kernel is staged by kexec",)
+    mask.unlink()
+    (node.root / "sbin/kexec").unlink()  # kexec-tools was removed, and not purged
+    assert safeguards.read_kexec(node.host) == ("a kernel is staged by kexec",)
+
+
+@pytest.mark.parametrize(
+    ("files", "is_on_in"),
+    [
+        ({"kexec": "LOAD_KEXEC=true\nLOAD_KEXEC=false\n"}, ""),
+        ({"kexec": "# LOAD_KEXEC=true\nLOAD_KEXEC=true-ish\n"}, ""),
+        (
+            {"kexec": "LOAD_KEXEC=false\n", "kexec.d/9-on": "LOAD_KEXEC=true # us\n"},
+            "kexec.d/9-on",
+        ),
+        ({"kexec": "LOAD_KEXEC=true\n", "kexec.d/off": "LOAD_KEXEC=''\n"}, ""),
+        ({"kexec": "LOAD_KEXEC=true\n", "kexec.d/off.cfg": "LOAD_KEXEC=false\n"}, "kexec"),
+    ],
+)
+def test_the_last_setting_of_kexec_tools_counts(
+    node: BootHost, files: dict[str, str], is_on_in: str
+) -> None:
+    node.write("/sbin/kexec")
+    node.write("/etc/init.d/kexec")
+    for name, text in files.items():
+        node.write(f"/etc/default/{name}", text)
+    reasons = (f"LOAD_KEXEC is on in /etc/default/{is_on_in}",) if is_on_in else ()
+    assert safeguards.read_kexec(node.host) == reasons
+
+
+@pytest.mark.parametrize(
+    ("content", "state"),
+    [(b"\x06\0\0\0\1", "on"), (b"\x06\0\0\0\0", "off"), (None, "off")],
+)
+def test_secure_boot_is_one_byte(node: BootHost, content: bytes | None, state: str) -> None:
+    assert safeguards.read_secure_boot(node.host) is None
+    (node.root / "sys/firmware/efi").mkdir(parents=True)
+    if content is not None:
+        node.write(SECURE, content)
+    assert safeguards.read_secure_boot(node.host) is (state == "on")
+
+
+def test_secure_boot_that_is_no_byte_is_not_known(node: BootHost) -> None:
+    node.write(SECURE, b"\x06\0\0\0")
+    assert isinstance(safeguards.read_secure_boot(node.host), Unknown)
+    (node.root / SECURE.lstrip("/")).unlink()
+    (node.root / SECURE.lstrip("/")).mkdir()
+    assert isinstance(safeguards.read_secure_boot(node.host), Unknown)
+
+
+def test_a_host_of_rpms_is_one_without_dpkg(node: BootHost) -> None:
+    assert not safeguards.uses_rpm(node.host)
+    node.write("/var/lib/rpm/rpmdb.sqlite")
+    assert safeguards.uses_rpm(node.host)
+    node.write("/var/lib/dpkg/status")
+    assert not safeguards.uses_rpm(node.host)

@@ -1,0 +1,70 @@
+"""What the plugin's commands write, and when they refuse."""
+
+import pytest
+
+from tests.unit.features.fleet.kubectl.laptop import Laptop
+from tests.unit.features.fleet.rules.clusters import NEW, RECOVERED, SAMPLES
+from trialboot.features.fleet.kubectl import commands
+from trialboot.features.fleet.rules.summary import RETRY
+
+
+def test_pause_and_resume_change_only_the_gate() -> None:
+    laptop, before = Laptop("soak"), SAMPLES["soak"].board
+    assert (laptop.type("pause"), laptop.board) == (0, {**before, "gate": "closed"})
+    assert (laptop.type("resume"), laptop.board) == (0, {**before, "gate": "asks"})
+
+
+def test_resume_fails_while_a_mistake_stops_the_nodes() -> None:
+    laptop = Laptop("mistakes")
+    assert laptop.type("resume") == 1
+    assert "Gate: the setting is 'gate'" in " ".join(laptop.text.split())
+
+
+def test_retry_names_the_failure_and_leaves_the_board_to_the_node() -> None:
+    laptop = Laptop("failed")
+    assert laptop.type("retry w1 --yes") == 0
+    assert laptop.nodes[0]["metadata"]["annotations"][RETRY] == RECOVERED.token
+    assert laptop.board == SAMPLES["failed"].board
+
+
+def test_retry_of_a_deleted_node_removes_its_entry() -> None:
+    laptop = Laptop("gone")
+    assert (laptop.type("retry w1 --yes"), laptop.board) == (0, {})
+
+
+def test_recalls_are_added_once_and_cancelled_one_by_one() -> None:
+    laptop = Laptop("recalled")
+    for _ in range(2):
+        assert laptop.type("recall argument iommu=pt,strict --yes") == 0
+    assert laptop.board["recall"] == f"{NEW}, argument iommu=pt,strict"
+    assert laptop.type(f"recall --cancel kernel {NEW}") == 0
+    assert laptop.board["recall"] == "argument iommu=pt,strict"
+    assert laptop.type("recall --cancel argument iommu=pt,strict") == 0
+    assert "recall" not in laptop.board
+
+
+def test_recall_keeps_one_that_was_added_during_the_question() -> None:
+    laptop = Laptop("steady")
+    commands.recall(laptop, NEW, lambda _plan: laptop.type("recall 6.99 --yes"))
+    assert laptop.board["recall"] == f"kernel 6.99, kernel {NEW}"
+
+
+@pytest.mark.parametrize(
+    ("sample", "line", "error"),
+    [
+        ("without_a_board", "pause", "has no rollout board"),
+        ("failed", "retry w1", "nothing was done"),
+        ("gone", "retry w1", "nothing was done"),
+        ("failed", "retry w2 --yes", "nothing has failed on w2"),
+        ("failed", "retry w9 --yes", "has no node 'w9'"),
+        ("older_releases", "retry w1 --yes", "0.3.0 or older"),
+        ("steady", f"recall {NEW}", "nothing was done"),
+        ("steady", "recall linux-image --yes", "is not one change"),
+        ("steady", f"recall {NEW}, oops --yes", "is not one change"),
+        ("steady", f"recall --cancel {NEW}", "is not recalled"),
+    ],
+)
+def test_refused_command_writes_nothing(sample: str, line: str, error: str) -> None:
+    laptop = Laptop(sample)
+    assert (laptop.type(line), laptop.patches) == (1, 0)
+    assert error in " ".join(laptop.text.split())

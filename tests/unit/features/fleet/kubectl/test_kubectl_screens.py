@@ -1,0 +1,59 @@
+"""What `kubectl trialboot` shows at each stage of a rollout; `make renew` rewrites the texts."""
+
+from pathlib import Path
+
+import pytest
+
+from tests.unit import recorded
+from tests.unit.features.fleet.kubectl.laptop import Laptop
+from tests.unit.features.fleet.rules.clusters import NEW, RECOVERED, REFUSED, SAMPLES, node
+from tests.unit.features.fleet.rules.samples import at
+
+HERE = Path(__file__).parent
+MANUAL = HERE.parents[4] / "docs/operations/kubectl.md"
+EVENTS = [
+    {"lastTimestamp": at(50), "reason": "TrialFailed", "message": REFUSED},
+    {"lastTimestamp": at(48), "reason": "TrialRunning", "message": f"first boot of {NEW}"},
+]
+MORE = {
+    "soak": ["why w2"],
+    "silent": ["why w1"],
+    "gone": ["why w1", "retry w1 --yes"],
+    "failed": ["why w1 --context staging", "retry w1", "retry w1 --yes", "status"],
+    "stranded": ["why w1"],
+    "steady": [f"recall {NEW} --yes", f"recall --cancel {NEW}", "recall 6.99 --yes"],
+    "first_trial": ["pause", "resume"],
+    "older_releases": ["why w1", "retry w1"],
+}
+
+
+def transcript(laptop: Laptop, line: str) -> str:
+    code = laptop.type(line)
+    return f"$ kubectl trialboot {line}\n{laptop.text}" + (f"[ends with {code}]\n" if code else "")
+
+
+@pytest.mark.parametrize("name", SAMPLES)
+def test_screens(name: str) -> None:
+    laptop = Laptop(name)
+    laptop.events = EVENTS if name == "failed" else None
+    lines = ("status", *MORE.get(name, ()))
+    recorded.compare(HERE / f"{name}.txt", "\n".join(transcript(laptop, line) for line in lines))
+
+
+@pytest.mark.parametrize("name", ["soak", "failed"])
+def test_manual_shows_the_real_screens(name: str) -> None:
+    recorded.compare_block(MANUAL, name, f"```text\n{transcript(Laptop(name), 'status')}```\n")
+
+
+def test_all_nodes_of_a_large_cluster_can_be_listed() -> None:
+    laptop = Laptop("large")
+    laptop.type("status --all")
+    assert "x179" in laptop.text
+
+
+def test_text_of_a_node_cannot_control_the_terminal() -> None:
+    laptop = Laptop("failed")
+    laptop.nodes[0] = node("w1", RECOVERED, "Stranded", "\x1b]0;title\x07", kernel="\x1b[2J")
+    for line in ("status", "why w1"):
+        assert laptop.type(line) == 0
+        assert "\x1b" not in laptop.text

@@ -1,0 +1,142 @@
+"""Clusters at the stages of a rollout, as kubectl shows their Nodes and their board."""
+
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+from tests.unit.features.fleet.rules.samples import at, says
+from trialboot.core.gate.board import Entry
+from trialboot.core.words import Phase, Said
+from trialboot.features.fleet.rules.messages import entry_key, entry_text
+from trialboot.features.fleet.rules.summary import RETRY, SUMMARY, NodeSummary, summary_text
+
+OLD, NEW = "6.1.0-56-amd64", "6.12.9-amd64"
+PART = f"kernel {NEW} #1 SMP"
+NOW = at(60)
+REFUSED = "verdict worse: cilium-agent: the kernel refused its programs"
+
+STEADY = NodeSummary(known_good=OLD, token="1")  # noqa: S106  it is no secret
+ARMED = replace(STEADY, phase=Phase.ARMED, release=NEW, parts=(PART,), like="ice", waits=True)
+ON_TRIAL = replace(ARMED, phase=Phase.TRIAL, waits=False)
+BLESSED = replace(STEADY, known_good=NEW)
+RECOVERED = replace(ON_TRIAL, phase=Phase.RECOVERED, failure=REFUSED)
+
+
+class Sample(NamedTuple):
+    """Node objects, and the data of the board; None if there is no board."""
+
+    nodes: list[dict[str, Any]]
+    board: dict[str, str] | None
+
+
+def node(
+    name: str,
+    summary: NodeSummary | None = None,
+    reason: str = "BootProven",
+    message: str = "",
+    *,
+    kernel: str = "",
+    ready: bool = True,
+    retry: bool = False,
+    role: str = "",
+) -> dict[str, Any]:
+    """Return a Node object. Releases up to 0.3.0 write no summary."""
+    kernel = kernel or (summary.known_good if summary else OLD)
+    ours = {"type": "BootProven", "reason": reason}
+    ours["message"] = message or f"{kernel} has proven its network"
+    conditions = [
+        {"type": "Ready", "status": "True" if ready else "Unknown"},
+        *[ours] * bool(reason),
+    ]
+    annotations = {SUMMARY: summary_text(summary)} if summary else {}
+    annotations |= {RETRY: summary.token} if summary and retry else {}
+    labels = {f"node-role.kubernetes.io/{role}": ""} if role else {}
+    return {
+        "metadata": {"name": name, "annotations": annotations, "labels": labels},
+        "spec": {"unschedulable": reason.startswith(("Trial", "Stranded"))},
+        "status": {"conditions": conditions, "nodeInfo": {"kernelVersion": kernel}},
+    }
+
+
+def report(name: str, said: Said, minute: int, part: str = PART, **more: Any) -> Entry:
+    return replace(says(name, said, minute, part), **more)
+
+
+def data(*entries: Entry, **settings: str) -> dict[str, str]:
+    return {**settings, **{entry_key(entry.node): entry_text(entry) for entry in entries}}
+
+
+def soaking(name: str, minute: int, why: str = "") -> Entry:
+    return report(name, Said.SOUND, minute, soaking=True, boot="b", why=why)
+
+
+WAITERS = [node("w2", ARMED), node("w3", ARMED)]
+TRYING = node("w1", ON_TRIAL, "TrialRunning", f"first boot of {NEW}", kernel=NEW)
+FAILURE = report("w1", Said.WORSE, 50, why=REFUSED)
+BY_0_2_0 = (
+    '{"is":"worse","at":"2026-01-01T00:05:00Z","like":"505c6d608bf4",'
+    '"parts":["kernel 6.12.9-amd64 #1 SMP"],"why":"no route"}'
+)
+BY_0_3_0 = (
+    '{"is":"worse","at":"2026-01-01T00:05:00Z","like":"ice","parts":["kernel 6.1.0-57-amd64 #1"],'
+    '"why":"no route","set":"d83b4604c187","earlier":[{"is":"sound","at":"2026-01-01T00:45:00Z",'
+    '"like":"ice","parts":["kernel 6.1.0-58-amd64 #1"],"set":"7e957e4716dd"}]}'
+)
+
+SAMPLES = {
+    "not_armed": Sample([node("w1", reason=""), node("w2", reason="Observing")], None),
+    "steady": Sample(
+        [node("w1", BLESSED), node("w2", BLESSED)],
+        data(
+            report("w1", Said.SOUND, 10, earlier=(report("w1", Said.SOUND, 0, f"kernel {OLD}"),)),
+            report("w2", Said.SOUND, 20),
+        ),
+    ),
+    "nobody_has_rebooted": Sample(
+        [
+            node("cp1", ARMED, role="control-plane"),
+            node("w1", ARMED),
+            node("w2", replace(ARMED, phase=Phase.STEADY, held="the operator holds it (freeze)")),
+        ],
+        data(report("w1", Said.NEXT, 40, volunteers=True)),
+    ),
+    "without_a_board": Sample([TRYING, *WAITERS], None),
+    "first_trial": Sample([TRYING, *WAITERS], data(report("w1", Said.TRYING, 58))),
+    "soak": Sample([node("w1", BLESSED), *WAITERS], data(soaking("w1", 42))),
+    "silent": Sample([node("w1", BLESSED, ready=False), *WAITERS], data(soaking("w1", 10))),
+    "stalled": Sample(
+        [node("w1", BLESSED), *WAITERS],
+        data(soaking("w1", 10, "0 of nvidia.com/gpu are allocatable, 1 before")),
+    ),
+    "gone": Sample(WAITERS, data(report("w1", Said.TRYING, 5))),
+    "failed": Sample([node("w1", RECOVERED), *WAITERS], data(FAILURE)),
+    "failed_with_an_open_gate": Sample(
+        [node("w1", RECOVERED), *WAITERS], data(FAILURE, gate="open")
+    ),
+    "stranded": Sample(
+        [node("w1", replace(RECOVERED, phase=Phase.STRANDED), "Stranded", "no route"), *WAITERS],
+        data(FAILURE),
+    ),
+    "worse": Sample([node("w1", STEADY, "NetworkWorse", "no change to blame: no route")], {}),
+    "paused": Sample([node("w1", BLESSED), *WAITERS], data(soaking("w1", 42), gate="closed")),
+    "mistakes": Sample(WAITERS, {"Gate": "closed", "soak": "1 hour", "node.w9": "{"}),
+    "recalled": Sample(
+        [
+            node("w1", replace(RECOVERED, failure="recalled", returns="recalled"), kernel=NEW),
+            node("w2", ARMED),
+            node("w3", BLESSED),
+            node("w4", replace(RECOVERED, failure="recalled")),
+        ],
+        data(report("w1", Said.SOUND, 5), report("w3", Said.SOUND, 10), recall=NEW),
+    ),
+    "older_releases": Sample(
+        [node("w1", reason="Recovered"), node("w2", ARMED), node("w3", kernel="6.1.0-58-amd64")],
+        {"node.w1": BY_0_2_0, "node.w3": BY_0_3_0},
+    ),
+    "large": Sample(
+        [
+            *(node(f"w{n}", BLESSED) for n in range(1, 21)),
+            *(node(f"x{n:03}", ARMED) for n in range(180)),
+        ],
+        data(*(report(f"w{n}", Said.SOUND, n) for n in range(1, 17))),
+    ),
+}

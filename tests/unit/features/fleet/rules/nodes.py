@@ -1,0 +1,36 @@
+"""One node of a fleet at the stages of a rollout."""
+
+from dataclasses import replace
+from typing import Any
+
+from tests.unit.core.trial import test_machine as trials
+from tests.unit.features.fleet.rules.samples import NEW, at
+from trialboot.core.gate.board import Claim
+from trialboot.core.trial.events import Recalled
+from trialboot.core.trial.machine import step
+from trialboot.core.trial.values import Policy, Probation, Trial
+from trialboot.core.verify.verdict import Verdict
+from trialboot.core.words import Outcome
+from trialboot.features.fleet.rules.own_entry import ThisNode
+
+CLAIM = Claim(fingerprint=trials.NEW.boot_set.fingerprint, candidate=NEW, at=at(10))
+WAITING = trials.WAITING
+RECOVERED = trials.RECOVERED
+BLESSED = replace(trials.BLESSED, judged=trials.SOUND)
+NOT_SURE = replace(BLESSED, judged=Verdict(outcome=Outcome.UNSURE, reasons=("no answer",)))
+CRASHED = replace(
+    BLESSED, probation=Probation(blessed=trials.NEW, since=at(20), crashes=1, abrupt_ends=1)
+)
+RECALLED = step(
+    BLESSED, Recalled(at=at(60), fingerprint=CLAIM.fingerprint, why="bad"), Policy(armed=True)
+).trial
+"""It still runs the recalled boot set, and wants a reboot."""
+
+
+def this_node(trial: Trial, **more: Any) -> ThisNode:
+    return ThisNode(**{"node": "me", "trial": trial, "claim": CLAIM, **more})
+
+
+def waiting_node(node: str = "me", **more: Any) -> ThisNode:
+    """Return a node whose candidate is armed, and has never had permission."""
+    return this_node(WAITING, node=node, claim=None, wanted=NEW, **more)

@@ -1,0 +1,224 @@
+"""The rule of the fleet, row by row: who waits for whom, and why."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, at, board, says
+from trialboot.core.facts import Unknown
+from trialboot.core.gate.board import ANY, ENOUGH, Candidate, Entry, Gate, Permission, Rules
+from trialboot.core.words import Answer, Said
+from trialboot.features.fleet.rules.decision import ask, overruled, said_of
+
+BOTH = Candidate(parts=(FIRMWARE, KERNEL), like="ice")
+
+
+def answer(*entries: Entry, rules: Rules | None = None, candidate: Candidate = NEW) -> Permission:
+    return ask(board(*entries, rules=rules), "me", candidate, now=at(600))
+
+
+def proofs(count: int, minute: int = 0, like: str = "ice") -> list[Entry]:
+    return [says(f"{like}-{n}", Said.SOUND, minute, like=like) for n in range(count)]
+
+
+def wait(why: str) -> Permission:
+    return Permission(answer=Answer.WAIT, why=why)
+
+
+def failed(why: str) -> Permission:
+    return Permission(answer=Answer.FAILED, why=why)
+
+
+def turn(why: str) -> Permission:
+    return Permission(answer=Answer.GO, why=why, claims=True)
+
+
+def test_what_is_said_of_a_change_is_listed_one_by_one() -> None:
+    before = says("a", Said.WORSE, 0, KERNEL)
+    now = replace(says("a", Said.TRYING, 5, FIRMWARE), earlier=(before,))
+    assert said_of(board(now, says("b", Said.SOUND, 1, FIRMWARE)), (KERNEL,)) == (before,)
+
+
+# --- the gate -----------------------------------------------------------------------------------
+
+
+def test_an_open_gate_lets_all_go_whatever_has_failed() -> None:
+    permission = answer(says("a", Said.WORSE), rules=Rules(gate=Gate.OPEN))
+    assert permission == Permission(answer=Answer.GO, why="the gate of the fleet is open")
+
+
+def test_a_closed_gate_lets_nobody_go() -> None:
+    permission = answer(*proofs(ENOUGH), rules=Rules(gate=Gate.CLOSED))
+    assert permission == wait("the gate of the fleet is closed")
+
+
+def test_nobody_goes_while_the_gate_is_not_known() -> None:
+    permission = answer(rules=Rules(gate=Unknown("«opened» is none")))
+    assert permission == wait("the gate of the fleet is not known: «opened» is none")
+
+
+# --- one first, then as many as have proven it --------------------------------------------------
+
+
+def test_the_first_one_claims_its_turn() -> None:
+    assert answer() == turn("this node tries it first")
+
+
+def test_all_wait_for_the_first_one() -> None:
+    assert answer(says("a", Said.TRYING)) == wait("a tries it first")
+
+
+def test_a_fresh_proof_still_counts_as_trying() -> None:
+    assert answer(says("a", Said.SOUND, 571)) == wait(
+        "a has just proven it, and its soak time has not passed"
+    )
+    assert answer(says("a", Said.SOUND, 570)) == turn("proven by 1: this node is next")
+
+
+def test_as_many_go_at_once_as_have_proven_it() -> None:
+    trying = [says(f"trying-{n}", Said.TRYING) for n in range(3)]
+    assert answer(*proofs(4), *trying).is_given
+    assert answer(*proofs(3), *trying) == wait("trying-0 tries it first")
+
+
+def test_each_cohort_has_a_first_one() -> None:
+    elsewhere = proofs(ENOUGH + 1, like="mlx5")
+    assert answer(*elsewhere) == turn("proven by 17: this node is next")
+    assert answer(*elsewhere, says("a", Said.TRYING)) == wait("a tries it first")
+    assert answer(*elsewhere, says("a", Said.TRYING, like="mlx5")).claims
+
+
+def test_a_proof_holds_for_who_brings_nothing_else() -> None:
+    firmware = [says(f"{n}", Said.SOUND, 0, FIRMWARE) for n in range(ENOUGH)]
+    kernel = says("other", Said.TRYING, like="mlx5")
+    assert answer(*firmware, candidate=BOTH) == turn("this node tries it first")
+    assert answer(*firmware, kernel, candidate=BOTH) == wait("other tries it first")
+    assert answer(says("a", Said.SOUND, 0, FIRMWARE, KERNEL)).why == (
+        "proven by 1: this node is next"
+    )
+
+
+def test_a_part_of_its_own_does_not_keep_a_cohort_from_starting() -> None:
+    busy = [says(f"busy-{n}", Said.TRYING, like="mlx5") for n in range(3)]
+    assert answer(*proofs(4, like="mlx5"), *busy, candidate=BOTH).claims
+
+
+def test_who_shares_nothing_does_not_count() -> None:
+    other = (says("a", Said.TRYING, 0, "kernel 3"), says("b", Said.WORSE, 0, "kernel 3"))
+    assert answer(*other) == turn("this node tries it first")
+
+
+def test_what_this_node_said_itself_does_not_hold_it_up() -> None:
+    assert answer(says("me", Said.TRYING)).claims
+    assert answer(says("me", Said.SOUND, 599)).claims
+    assert answer(*proofs(ENOUGH - 1), says("me", Said.SOUND)).claims
+
+
+# --- failures -----------------------------------------------------------------------------------
+
+
+def test_a_failure_holds_back_whoever_shares_one_part() -> None:
+    bad = replace(says("a", Said.WORSE, 0, KERNEL, "argument quiet"), why="no route")
+    assert answer(bad) == failed("it failed on a: no route")
+    more = [says(node, Said.WORSE) for node in "bc"]
+    assert answer(bad, *more) == failed("it failed on a: no route, and on 2 more")
+    assert answer(bad, more[0]) == failed("it failed on a: no route, and on 1 more")
+
+
+def test_a_failure_elsewhere_counts_until_a_node_alike_has_proven_it() -> None:
+    bad = says("a", Said.WORSE, like="mlx5")
+    assert answer(*proofs(9, like="e1000"), bad) == failed("it failed on a")
+    assert answer(*proofs(1), bad).claims
+
+
+def test_only_so_many_failures_stop_what_enough_have_proven() -> None:
+    rules, bad = Rules(failures=3), [says(f"bad-{n}", Said.WORSE) for n in range(3)]
+    assert answer(*proofs(ENOUGH), *bad[:2], rules=rules).is_given
+    assert answer(*proofs(ENOUGH), *bad, rules=rules).answer is Answer.FAILED
+    assert answer(*proofs(ENOUGH - 1), bad[0], rules=rules).answer is Answer.FAILED
+
+
+def test_a_refusal_without_a_boot_counts_until_a_node_alike_has_proven_it() -> None:
+    refused = replace(says("a", Said.REFUSED), why="one program")
+    assert answer(refused) == failed("a rehearsal on a refused it: one program")
+    assert answer(*proofs(1), refused).claims
+
+
+def test_the_same_change_is_not_tried_twice_by_one_node() -> None:
+    bad = replace(says("me", Said.WORSE), why="no route")
+    assert answer(bad) == failed("it failed on this node: no route; «trialboot retry» forgives it")
+    assert answer(bad, candidate=BOTH).claims
+
+
+# --- entries that do not say all ----------------------------------------------------------------
+
+
+def test_what_may_be_anything_holds_back_everybody() -> None:
+    unread = Entry(node="a", said=Said.TRYING, at="", candidate=ANY)
+    assert answer(unread) == wait("a may be trying it: its entry does not say what it tries")
+    assert answer(*proofs(2), unread).claims
+    assert answer(replace(unread, said=Said.WORSE), *proofs(2)).answer is Answer.FAILED
+
+
+def test_a_note_without_a_cohort_is_for_all_if_it_is_bad_and_for_none_if_it_is_good() -> None:
+    assert answer(*proofs(3), says("note.x", Said.WORSE, like="")) == failed("it failed on note.x")
+    good = [says(f"note.{n}", Said.SOUND, like="") for n in range(ENOUGH)]
+    assert answer(*good).claims
+
+
+# --- who follows others -------------------------------------------------------------------------
+
+
+def late(*entries: Entry, since: str = "") -> Permission:
+    return ask(board(*entries), "me", NEW, now=at(600), late=3600.0, since=since)
+
+
+def test_a_late_node_waits_until_a_proof_is_old_enough() -> None:
+    follows = wait("this node follows others (fleet.late_seconds), and no success is old enough")
+    assert late() == follows
+    assert late(*proofs(ENOUGH, 541)) == follows
+    assert late(*proofs(1, 540, like="mlx5")).claims
+    assert late(*proofs(ENOUGH, 540)) == Permission(
+        answer=Answer.GO, why="proven by 16 nodes like this one"
+    )
+
+
+def test_a_late_node_does_not_wait_for_ever_for_what_nobody_else_has() -> None:
+    assert late(since=at(541)).answer is Answer.WAIT
+    assert late(since=at(540)) == turn("this node tries it first")
+    assert ask(board(), "me", NEW, now=at(600), since=at(601)).claims, "its clock was set back"
+
+
+# --- who calls for a reboot ---------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(("hours", "waits"), [(47, True), (48, False)])
+def test_who_is_next_counts_only_for_others_that_call_for_a_reboot(
+    hours: int, *, waits: bool
+) -> None:
+    called = board(replace(says("a", Said.NEXT), at="2026-01-01T00:00:00Z"))
+    now = f"2026-01-{1 + hours // 24:02}T{hours % 24:02}:00:00Z"
+    assert ask(called, "me", NEW, now=now).claims
+    asked = ask(called, "me", NEW, now=now, calls=True)
+    assert asked == (
+        wait("a is to be rebooted first") if waits else turn("this node tries it first")
+    )
+
+
+# --- the operator's word against a no -----------------------------------------------------------
+
+
+@pytest.mark.parametrize("answer", [Answer.WAIT, Answer.FAILED, Answer.AWAY])
+def test_a_no_becomes_a_permission_that_others_learn_of(answer: Answer) -> None:
+    told = "by the operator's decision, although worker-1 tries it first"
+    assert overruled(Permission(answer=answer, why="worker-1 tries it first")) == turn(told)
+
+
+@pytest.mark.parametrize("answer", [Answer.GO, Answer.OFF])
+def test_a_yes_stays_as_it_is(answer: Answer) -> None:
+    permission = Permission(answer=answer, why="w")
+    assert overruled(permission) is permission
+
+
+def test_a_proof_without_a_time_never_lasts() -> None:
+    assert answer(replace(says("a", Said.SOUND), at="")).answer is Answer.WAIT

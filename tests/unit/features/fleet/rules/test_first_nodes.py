@@ -1,0 +1,75 @@
+"""Who goes first: the nodes that the operator names, and workers before the control plane."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.features.fleet.rules.nodes import waiting_node
+from tests.unit.features.fleet.rules.samples import NEW, at, board, says
+from trialboot.core.gate.board import Entry, Rules
+from trialboot.core.words import Said
+from trialboot.features.fleet.rules.decision import ask
+from trialboot.features.fleet.rules.messages import entry_text, parse_board
+from trialboot.features.fleet.rules.poll import find, remember
+
+WORKER = waiting_node("worker", is_control_plane=False)
+MASTER = waiting_node("master", is_control_plane=True)
+OFFER = replace(says("worker", Said.NEXT), volunteers=True)
+NAMED = Rules(first=("canary-*", "master"))
+
+
+def test_control_plane_waits_for_a_worker_that_has_the_same_change() -> None:
+    assert find(board(), MASTER, now=at(0)).permission.is_given
+    assert find(board(), MASTER, now=at(0)).entry is None
+    assert find(board(), WORKER, now=at(0)).entry == OFFER
+    read = parse_board({"node.worker": entry_text(OFFER)}, "1")
+    assert find(read, MASTER, now=at(1)).permission.why.startswith("worker waits with it too")
+
+
+@pytest.mark.parametrize(
+    "entries",
+    [
+        pytest.param((says("worker", Said.NEXT, like="mlx"),), id="another kind"),
+        pytest.param((replace(says("m2", Said.NEXT), control_plane=True),), id="control plane"),
+        pytest.param((replace(OFFER, at="2025-12-01T00:00:00Z"),), id="expired"),
+        pytest.param((OFFER, says("w2", Said.SOUND)), id="proven"),
+    ],
+)
+def test_control_plane_does_not_wait_in_vain(entries: tuple[Entry, ...]) -> None:
+    assert find(board(*entries), MASTER, now=at(60)).permission.is_given
+
+
+def test_one_worker_offers_and_holds_back_no_other_worker() -> None:
+    assert find(board(OFFER), WORKER, now=at(9)).entry == OFFER
+    other = replace(WORKER, node="w2")
+    assert find(board(OFFER), other, now=at(9)).entry is None
+    assert find(board(OFFER), replace(other, must_call=True), now=at(9)).calls
+
+
+@pytest.mark.parametrize("said", [Said.TRYING, Said.WORSE, Said.SOUND])
+def test_offer_is_withdrawn_once_a_node_has_gone(said: Said) -> None:
+    assert find(board(OFFER, says("w2", said)), WORKER, now=at(60)).entry is None
+
+
+def test_worker_does_not_yield_to_a_reboot_request_of_the_control_plane() -> None:
+    request = find(board(), replace(MASTER, must_call=True), now=at(0)).entry
+    assert request is not None
+    read = parse_board({"node.master": entry_text(request)}, "1")
+    assert find(read, replace(WORKER, must_call=True), now=at(1)).calls
+
+
+def test_named_nodes_go_first_even_in_the_control_plane() -> None:
+    assert "names canary-*, master" in ask(board(rules=NAMED), "worker", NEW, now=at(0)).why
+    assert ask(board(rules=NAMED), "canary-7", NEW, now=at(0)).is_given
+    assert find(board(OFFER, rules=NAMED), MASTER, now=at(0)).permission.is_given
+    proven = board(says("canary-7", Said.SOUND), rules=NAMED)
+    assert ask(proven, "worker", NEW, now=at(30)).is_given
+
+
+@pytest.mark.parametrize("role", [True, False, None])
+def test_role_is_remembered_for_the_shutdown(role: bool | None) -> None:
+    this = replace(WORKER, is_control_plane=role)
+    result = find(board(), this, now=at(0))
+    assert (
+        remember(board(), this, result, boot=this.trial.boot, now=at(0)).is_control_plane is role
+    )

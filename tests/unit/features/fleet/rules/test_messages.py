@@ -1,0 +1,201 @@
+"""What is on the board is read in the careful way, and what a node writes is read again."""
+
+import json
+import time
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from trialboot.core.facts import Unknown
+from trialboot.core.gate.board import ANY, Board, Candidate, Entry, Gate, Rules
+from trialboot.core.words import Said
+from trialboot.features.fleet.rules.messages import MAX_BYTES, entry_key, entry_text, parse_board
+
+KERNEL = "kernel 5.15.0-72-generic #79-Ubuntu SMP Wed Apr 19 08:22:18 UTC 2023"
+FIRMWARE = "firmware bnx2x/bnx2x-e2-7.13.21.0.fw 505c6d608bf4"
+CANDIDATE = Candidate(parts=(FIRMWARE, KERNEL), like="3f9c0b1d22ae")
+AT = "2026-12-18T18:31:10Z"
+FAILED = Entry(
+    node="worker-1",
+    said=Said.WORSE,
+    at=AT,
+    candidate=CANDIDATE,
+    why="cilium-agent: the kernel refused its programs",
+)
+
+
+def board(**data: str) -> Board:
+    return parse_board({key.replace("__", "."): text for key, text in data.items()}, "7")
+
+
+def test_an_empty_board_asks_with_the_defaults() -> None:
+    assert parse_board({}, "7") == Board(rules=Rules(), entries=(), version="7")
+
+
+def test_settings_are_read() -> None:
+    read = board(gate="closed", soak="90s", failures="3")
+    assert read.rules == Rules(gate=Gate.CLOSED, soak=90.0, failures=3)
+    assert not read.unread
+    assert read.size == len("closed90s3")
+
+
+@pytest.mark.parametrize(
+    ("text", "seconds"),
+    [("0", 0.0), ("30m", 1800.0), ("1h", 3600.0), ("2d", 172800.0), (" 4 h\n", 14400.0)],
+)
+def test_a_soak_has_a_unit(text: str, seconds: float) -> None:
+    assert board(soak=text).rules.soak == seconds
+
+
+def test_a_gate_that_is_misspelt_lets_nobody_go_and_is_told() -> None:
+    read = board(gate="opened")
+    assert isinstance(read.rules.gate, Unknown)
+    assert read.unread == ("gate: «opened» is none of asks, open, closed, so nobody goes",)
+
+
+@pytest.mark.parametrize("text", ["", "30", "soon", "-1m", "٣m", "1h 30", "9" * 5000 + "s"])
+def test_a_soak_that_is_misspelt_is_a_long_one_and_told(text: str) -> None:
+    read = board(soak=text)
+    assert read.rules.soak == 86400.0
+    assert read.unread[0].startswith("soak: ")
+
+
+@pytest.mark.parametrize("text", ["", "0", "-1", "one", "1.5", "9" * 5000])
+def test_failures_that_are_misspelt_are_one_and_told(text: str) -> None:
+    read = board(failures=text)
+    assert read.rules.failures == 1
+    assert read.unread[0].startswith("failures: ")
+
+
+def test_what_cannot_be_read_is_told_with_what_is_taken_instead() -> None:
+    assert board(soak="30", failures="0", node__a="{", node__b="{}").unread == (
+        "soak: «30» is not a duration such as 1h30m, so one day is used",
+        "failures: «0» is not a positive number, so 1 is used",
+        "node.a: it is not JSON",
+        "node.b: `is` is none of next, trying, sound, worse, refused",
+    )
+
+
+def test_a_setting_that_does_not_exist_is_told() -> None:
+    assert board(gat="closed").unread == ("gat: no such setting",)
+
+
+def test_a_node_writes_what_all_read() -> None:
+    text = entry_text(FAILED)
+    assert json.loads(text) == {
+        "is": "worse",
+        "at": AT,
+        "like": "3f9c0b1d22ae",
+        "parts": [FIRMWARE, KERNEL],
+        "why": "cilium-agent: the kernel refused its programs",
+    }
+    assert parse_board({entry_key("worker-1"): text}, "7").entries == (FAILED,)
+
+
+def test_people_write_notes_with_less() -> None:
+    (note,) = board(note__staging='{"is": "worse", "parts": ["b", "a", "b"], "more": []}').entries
+    assert note.node == "note.staging"
+    assert note.candidate == Candidate(parts=("a", "b"), like="")
+    (stop,) = board(note__stop='{"is": "worse", "why": "the\\u001b[31m night shift"}').entries
+    assert stop.candidate == ANY
+    assert stop.why == "the?[31m night shift"
+
+
+@pytest.mark.parametrize(
+    ("at", "read"),
+    [
+        ("2026-12-18T19:31:10+01:00", AT),
+        ("2026-12-18", "2026-12-18T00:00:00Z"),
+        ("0001-01-01T00:00:00+09:00", ""),
+        ("yesterday", ""),
+    ],
+)
+def test_times_are_read_in_any_zone(at: str, read: str) -> None:
+    (entry,) = board(node__a=json.dumps({"is": "trying", "at": at, "parts": ["a"]})).entries
+    assert entry.at == read
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "",
+        "{",
+        "7",
+        "[" * 16000,
+        '{"is": "worse"' + " " * 20000 + "}",
+        '{"is": "paused", "parts": ["a"]}',
+        '{"is": ["worse"]}',
+        '{"is": "worse", "parts": "a"}',
+        '{"is": "worse", "parts": ["a", 1]}',
+        '{"is": "worse", "parts": [""]}',
+        json.dumps({"is": "worse", "parts": [f"{n}" for n in range(65)]}),
+        '{"is": "sound", "parts": ["a"]}',
+        '{"is": "next", "parts": ["a"], "at": "soon"}',
+        '{"is": "sound", "at": "2026-12-18T18:31:10Z"}',
+        '{"is": "worse", "unless": "a"}',
+        '{"is": "worse", "earlier": {}}',
+        '{"is": "worse", "earlier": ["a"]}',
+        '{"is": "worse", "earlier": [{"is": "paused"}]}',
+    ],
+)
+def test_an_entry_that_cannot_be_read_may_be_trying_anything(text: str) -> None:
+    read = board(node__a=text, node__b=entry_text(FAILED))
+    assert read.entries[0] == Entry(node="a", said=Said.TRYING, at="", candidate=ANY)
+    assert read.entries[1].said is Said.WORSE
+    assert len(read.unread) == 1
+    assert read.unread[0].startswith("node.a: ")
+
+
+def test_a_board_full_of_damage_is_told_in_a_few_lines_and_quickly() -> None:
+    began = time.monotonic()
+    read = parse_board({f"node.{n}": "[" * 10 for n in range(20_000)}, "7")
+    assert time.monotonic() - began < 20
+    assert len(read.entries) == 20_000
+    assert len(read.unread) == 21
+    assert read.unread[-1] == "19980 more"
+
+
+def test_a_long_entry_is_cut() -> None:
+    parts = tuple(f'{n:03} «ü"\\»' * 20 for n in range(100))
+    long = Entry(
+        node="a",
+        said=Said.WORSE,
+        at=AT,
+        candidate=Candidate(parts=parts, like="ü" * 9000),
+        why="𝄞" * 9000,
+    )
+    text = entry_text(long)
+    assert 2000 < len(text.encode()) <= MAX_BYTES
+    (read,) = parse_board({"node.a": text}, "7").entries
+    assert read.candidate.parts
+    assert read.candidate.parts == parts[: len(read.candidate.parts)]
+    assert read.why.endswith("𝄞…")
+
+
+@given(st.dictionaries(st.text() | st.sampled_from(["gate", "soak", "node.a"]), st.text()))
+def test_every_text_has_an_answer(data: dict[str, str]) -> None:
+    read = parse_board(data, "7")
+    assert len(read.entries) == sum(
+        key.startswith("note.") or (key.startswith("node.") and key != "node.") for key in data
+    )
+
+
+WORDS = st.text(st.characters(categories=("L", "N", "P", "S")), min_size=1, max_size=30)
+ENTRIES = st.builds(
+    Entry,
+    node=WORDS,
+    said=st.sampled_from(Said),
+    at=st.datetimes().map(lambda time: f"{time.replace(microsecond=0).isoformat()}Z"),
+    candidate=st.builds(
+        Candidate,
+        parts=st.lists(WORDS, min_size=1, max_size=12, unique=True).map(sorted).map(tuple),
+        like=WORDS,
+    ),
+    why=WORDS | st.just(""),
+)
+
+
+@given(ENTRIES)
+def test_what_a_node_writes_comes_back(entry: Entry) -> None:
+    assert parse_board({entry_key(entry.node): entry_text(entry)}, "7").entries == (entry,)

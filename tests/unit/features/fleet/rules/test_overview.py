@@ -1,0 +1,148 @@
+"""Where each node stands in a rollout, as an administrator sees it."""
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from tests.unit.features.fleet.rules.clusters import (
+    ARMED,
+    BLESSED,
+    FAILURE,
+    NOW,
+    ON_TRIAL,
+    PART,
+    RECOVERED,
+    SAMPLES,
+    STEADY,
+    WAITERS,
+    Sample,
+    data,
+    node,
+    report,
+    soaking,
+)
+from tests.unit.features.fleet.rules.samples import at
+from trialboot.core.gate.board import Entry
+from trialboot.core.words import Phase, Said
+from trialboot.features.fleet.rules.cluster_nodes import ClusterNode, parse_node
+from trialboot.features.fleet.rules.messages import parse_board
+from trialboot.features.fleet.rules.overview import Progress, Standing, progress, standings
+
+
+def read(sample: Sample) -> tuple[list[Standing], list[Progress]]:
+    board = None if sample.board is None else parse_board(sample.board, "1")
+    found = standings([*map(parse_node, sample.nodes)], board, NOW)
+    return found, progress(found, board, NOW)
+
+
+def standing(found: dict[str, Any], *entries: Entry, **settings: str) -> Standing:
+    every = read(Sample([found], data(*entries, **settings)))[0]
+    return next(each for each in every if each.node.name == found["metadata"]["name"])
+
+
+@pytest.mark.parametrize(
+    ("name", "stages"),
+    {
+        "not_armed": "not armed, not armed",
+        "steady": "steady, steady",
+        "nobody_has_rebooted": "waiting, cleared, held",
+        "without_a_board": "trying, cleared, cleared",
+        "first_trial": "trying, waiting, waiting",
+        "soak": "soaking, waiting, waiting",
+        "silent": "silent, waiting, waiting",
+        "stalled": "stalled, waiting, waiting",
+        "gone": "gone, waiting, waiting",
+        "failed": "failed, blocked, blocked",
+        "stranded": "stranded, blocked, blocked",
+        "worse": "worse",
+        "paused": "soaking, waiting, waiting",
+        "recalled": "recalled, blocked, recalled, steady",
+        "older_releases": "failed, blocked, soaking",
+    }.items(),
+)
+def test_stages(name: str, stages: str) -> None:
+    assert ", ".join(each.stage for each in read(SAMPLES[name])[0]) == stages
+
+
+@pytest.mark.parametrize(
+    ("name", "until"),
+    [("soak", at(72)), *((name, "") for name in ("first_trial", "silent", "stalled", "paused"))],
+)
+def test_end_of_a_wait_is_named_only_if_time_alone_ends_it(name: str, until: str) -> None:
+    assert read(SAMPLES[name])[0][1].until == until
+
+
+def test_late_node_waits_until_a_success_is_old_enough() -> None:
+    late = node("w2", replace(ARMED, late=7200, since=at(30)))
+    assert standing(late, report("w1", Said.SOUND, 10)).until == at(130)
+    assert standing(late).until == at(150)
+
+
+def test_soak_that_has_not_begun_has_no_end() -> None:
+    found = standing(node("w1", BLESSED), soaking("w1", 59, "it is cordoned"))
+    assert (found.stage, found.why, found.until) == ("soaking", "it is cordoned", "")
+
+
+@pytest.mark.parametrize(
+    ("minute", "ready", "stage"),
+    [(45, False, "silent"), (46, False, "trying"), (0, True, "trying")],
+)
+def test_node_that_is_not_back_from_its_trial_is_silent(
+    minute: int, stage: str, *, ready: bool
+) -> None:
+    gone = node("w1", ARMED, "TrialAhead", ready=ready)
+    assert standing(gone, report("w1", Said.TRYING, minute)).stage == stage
+
+
+def test_reserved_turn_counts_as_trying() -> None:
+    found = standing(node("w1", ARMED), report("w1", Said.TRYING, 59))
+    assert (found.stage, found.why) == ("trying", "it has its turn")
+
+
+def test_failure_is_shown_before_the_board_has_it() -> None:
+    assert standing(node("w1", RECOVERED), report("w1", Said.TRYING, 55)).stage == "failed"
+
+
+def test_earlier_failure_is_not_taken_for_the_change_on_trial() -> None:
+    assert standing(node("w1", None, "TrialRunning"), FAILURE).parts == ()
+    assert standing(node("w1", None, "TrialFailed"), FAILURE).parts == (PART,)
+    assert standing(node("w1", ON_TRIAL, "TrialUnsure", "no pods")).why == "no pods"
+
+
+def test_node_that_the_board_cannot_answer_for() -> None:
+    assert standing(node("w2", replace(ARMED, alone=True)), FAILURE).stage == "cleared"
+    assert standing(node("w2", replace(ARMED, parts=()))).stage == "waiting"
+    assert standing(node("w2", replace(ARMED, phase=Phase.STEADY))).stage == "held"
+
+
+def test_node_of_an_older_release_stands_by_its_newest_report() -> None:
+    older = node("w1")
+    assert standing(older).stage == "steady"
+    assert standing(older, report("w1", Said.NEXT, 5)).stage == "cleared"
+    assert standing(older, report("w1", Said.SOUND, 5)).stage == "steady"
+    assert standing(node("w1", None, "NetworkWorse")).stage == "worse"
+
+
+def test_notes_and_results_of_deleted_nodes_are_not_listed_as_nodes() -> None:
+    board = data(FAILURE) | {"note.staging": data(report("a", Said.TRYING, 5))["node.a"]}
+    assert [each.node.name for each in read(Sample(WAITERS, board))[0]] == ["w2", "w3"]
+
+
+def test_progress_counts_each_node_once() -> None:
+    for name, counts in (("soak", [0, 1, 2, 0]), ("failed", [0, 0, 2, 1])):
+        (change,) = read(SAMPLES[name])[1]
+        assert [*map(len, (change.proven, change.trying, change.waiting, change.failed))] == counts
+
+
+def test_only_the_last_finished_change_is_listed() -> None:
+    (change,) = read(SAMPLES["steady"])[1]
+    assert (change.parts, change.proven) == ((PART,), {"w1", "w2"})
+
+
+def test_node_object_may_lack_everything() -> None:
+    assert parse_node({}) == ClusterNode(name="", is_ready=False)
+
+
+def test_request_for_a_retry_is_seen() -> None:
+    assert parse_node(node("w1", STEADY, retry=True)).is_retry_requested

@@ -1,0 +1,122 @@
+"""A recall stops a change, and nodes that have accepted it go back in turn."""
+
+from dataclasses import replace
+
+from tests.unit.core.trial import test_machine as trials
+from tests.unit.core.trial.test_reboot import OUTLOOK
+from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, RECALLED, this_node
+from tests.unit.features.fleet.rules.samples import KERNEL, NEW, at, board
+from trialboot.core.gate.armed import why_no_permission
+from trialboot.core.gate.board import ENOUGH, Asked, Entry, Gate, Membership, Recall, Rules
+from trialboot.core.trial.may_reboot import against_reboot
+from trialboot.core.trial.values import Trial
+from trialboot.core.words import Answer, Said
+from trialboot.features.fleet.rules.decision import ask
+from trialboot.features.fleet.rules.poll import LookResult, find
+from trialboot.features.fleet.rules.poll_times import SOON, Remembered, until_look
+from trialboot.features.fleet.rules.recall import recall_of, why_no_way_back
+
+RUNNING = f"kernel {trials.NEW.boot_set.release}"
+BACK = replace(RECALLED, wants_reboot="", running=trials.GOOD)
+
+
+def poll(node: str, *entries: Entry, trial: Trial = RECALLED, now: str = at(60)) -> LookResult:
+    return find(board(*entries), this_node(trial, node=node), now=now)
+
+
+def may_go(result: LookResult) -> bool:
+    assert result.return_turn is not None
+    return result.return_turn.is_given
+
+
+def going(node: str) -> Entry:
+    entry = poll(node).entry
+    assert entry is not None
+    return entry
+
+
+def returned(count: int) -> list[Entry]:
+    return [replace(going(f"back-{number}"), said=Said.SOUND) for number in range(count)]
+
+
+def asked_of(result: LookResult) -> Asked:
+    return Asked(at=at(60), permission=result.permission, return_turn=result.return_turn)
+
+
+def test_recalled_change_is_not_tried_even_with_an_open_gate() -> None:
+    answer = ask(board(rules=Rules(gate=Gate.OPEN, recall=(KERNEL,))), "me", NEW, now=at(0))
+    assert (answer.answer, answer.why) == (Answer.FAILED, "the operator has recalled kernel 2")
+    fixed = replace(NEW, parts=("kernel 21 build",))
+    assert ask(board(rules=Rules(recall=(KERNEL,))), "me", fixed, now=at(0)).is_given
+
+
+def test_known_good_is_recalled_by_its_kernel_or_by_a_part_that_was_tried() -> None:
+    by_kernel, by_part = Rules(recall=(RUNNING,)), Rules(recall=(KERNEL,))
+    assert recall_of(by_kernel, BLESSED, None) == Recall(
+        fingerprint=CLAIM.fingerprint, part=RUNNING
+    )
+    assert recall_of(by_part, BLESSED, CLAIM) == Recall(fingerprint=CLAIM.fingerprint, part=KERNEL)
+    assert recall_of(by_part, RECALLED, CLAIM) is None
+    assert recall_of(by_kernel, Trial(), None) is None
+
+
+def test_node_does_not_go_back_to_the_same_kernel() -> None:
+    recall = Recall(fingerprint=CLAIM.fingerprint, part=RUNNING)
+    assert not why_no_way_back(BLESSED, recall)
+    same = replace(trials.GOOD.boot_set, release=trials.NEW.boot_set.release)
+    assert "same kernel" in why_no_way_back(replace(BLESSED, previous=same), recall)
+
+
+def test_second_node_waits_until_the_first_is_back_and_sound() -> None:
+    first = going("a")
+    assert [each.said for each in first.all] == [Said.NEXT]
+    assert may_go(poll("a", first))
+    assert not may_go(poll("b", first))
+    assert poll("a", first, trial=replace(BACK, judged=None)).entry == first
+    back = poll("a", first, trial=BACK).entry
+    assert back is not None
+    assert may_go(poll("b", back))
+    assert poll("a", back, trial=BACK, now="2026-01-09T00:00:00Z").entry is None
+
+
+def test_nodes_with_different_earlier_kernels_take_turns_too() -> None:
+    other = replace(RECALLED, known_good=trials.OTHER.boot_set)
+    assert not may_go(poll("b", going("a"), trial=other))
+    assert not may_go(poll("b", going("a"), *returned(2), trial=other))
+
+
+def test_as_many_go_at_once_as_are_back() -> None:
+    assert may_go(poll("c", going("a"), *returned(2)))
+    assert not may_go(poll("c", going("a"), going("b"), *returned(2)))
+    last = poll("c", *returned(ENOUGH))
+    assert (may_go(last), last.entry) == (True, None)
+    hurry = board(going("a"), rules=Rules(gate=Gate.OPEN))
+    assert may_go(find(hurry, this_node(RECALLED), now=at(60)))
+
+
+def test_turn_passes_on_if_nobody_reboots_the_node() -> None:
+    later = "2026-01-03T00:00:00Z"
+    own = poll("a", going("a"), now=later)
+    assert (may_go(own), own.entry) == (False, None)
+    assert may_go(poll("b", going("a"), now=later))
+
+
+def test_may_reboot_says_no_until_it_is_this_nodes_turn() -> None:
+    why = why_no_permission(RECALLED, asked_of(poll("b", going("a"))), seen=True)
+    reasons = against_reboot(
+        RECALLED, OUTLOOK, package_run="", unfinished=False, stale=False, no_permission=why
+    )
+    assert "a is to be rebooted first" in reasons
+    assert "not been asked" in why_no_permission(RECALLED, None, seen=True)
+    assert not why_no_permission(RECALLED, asked_of(poll("b")), seen=True)
+    assert not why_no_permission(RECALLED, None, seen=False)
+
+
+def test_node_that_wants_a_reboot_polls_at_once_and_then_often() -> None:
+    membership = Membership(seen=True, looked_at=at(60))
+    known = Remembered(
+        trial=RECALLED, wanted=None, membership=membership, asked=None, last=None, share=0.5
+    )
+    assert until_look(known, now=at(60)) == 0
+    assert until_look(replace(known, asked=asked_of(poll("b"))), now=at(60)) == SOON
+    assert until_look(replace(known, trial=trials.RECOVERED), now=at(60)) == 0

@@ -1,0 +1,160 @@
+"""Whatever the order of steps: a bad candidate is booted once, and a good one gets everywhere."""
+
+import pytest
+
+from tests.unit.core.trial.test_machine import HERE
+from tests.unit.core.verify.mutants import mutants_of
+from tests.unit.features.fleet.rules import rollout
+from tests.unit.features.fleet.rules.rollout import (
+    LOOKS,
+    MORE,
+    NOW,
+    SECOND,
+    Fleet,
+    Rollout,
+    Stage,
+    explore,
+    shortest,
+)
+from tests.unit.features.fleet.rules.samples import says
+from trialboot.core.gate.board import ENOUGH, Candidate
+from trialboot.core.words import Said
+from trialboot.features.fleet.rules import decision, own_entry
+from trialboot.features.fleet.rules.own_entry import ThisNode
+from trialboot.features.fleet.rules.poll import find, has_news, remember
+
+pytestmark = pytest.mark.deep
+
+
+def _booted_twice(rollout: Rollout) -> list[str]:
+    """Return a story in which the first kernel is booted twice; empty if there is none."""
+    found = explore(rollout)
+    return next((shortest(found, fleet) for fleet in found if fleet.tried > 1), [])
+
+
+def _stuck(rollout: Rollout) -> list[str]:
+    """Return a story after which not all nodes can come to run the candidate any more."""
+    found = explore(rollout)
+    before: dict[Fleet, list[Fleet]] = {fleet: [] for fleet in found}
+    for fleet, steps in found.items():
+        for _, after in steps:
+            before[after].append(fleet)
+    todo = [fleet for fleet in found if all(n.stage is Stage.SOUND for n in fleet.nodes)]
+    reached = set(todo)
+    while todo:
+        new = {*before[todo.pop()]} - reached
+        reached |= new
+        todo += new
+    return next((shortest(found, fleet) for fleet in found if fleet not in reached), [])
+
+
+@pytest.mark.parametrize("cohorts", ["aa", "ab", "aaa", "aab", "aaB", "aaaa", "aabb", "aaBB"])
+def test_what_is_bad_everywhere_is_booted_once(cohorts: str) -> None:
+    assert not _booted_twice(Rollout(cohorts, bad="ab"))
+
+
+@pytest.mark.parametrize("cohorts", ["aa", "aB", "aaa", "aab", "aBB", "aabb", "aaBB"])
+def test_what_is_good_gets_everywhere(cohorts: str) -> None:
+    assert not _stuck(Rollout(cohorts))
+
+
+@pytest.mark.parametrize("cohorts", ["aa", "ab", "aab"])
+def test_false_alarms_stop_nobody_for_ever(cohorts: str) -> None:
+    assert not _stuck(Rollout(cohorts, moody="ab"))
+
+
+@pytest.mark.parametrize(("cohorts", "newer"), [("aa", "a"), ("ab", "ab"), ("abb", "a")])
+def test_what_failed_is_booted_by_nobody_while_others_go_on_to_a_newer_kernel(
+    cohorts: str, newer: str
+) -> None:
+    assert not _booted_twice(Rollout(cohorts, bad="ab", newer=newer))
+
+
+@pytest.mark.parametrize("cohorts", ["aa", "aB"])
+def test_a_newer_kernel_gets_everywhere_whatever_became_of_the_first(cohorts: str) -> None:
+    assert not _stuck(Rollout(cohorts, newer="ab"))
+    assert not _stuck(Rollout(cohorts, moody="ab", newer="ab"))
+
+
+@pytest.mark.parametrize("nature", ["bad", "moody"])
+def test_a_second_look_changes_nothing_and_there_is_no_news_until_then(nature: str) -> None:
+    """Else a node would write to the board, or start its worker, again and again."""
+    story = Rollout("aa", newer="a", **{nature: "a"})
+    looks = {
+        (fleet.board, number, node)
+        for fleet in explore(story)
+        for number, node in enumerate(fleet.nodes)
+        if node.stage in LOOKS
+    }
+    for words, number, node in looks:
+        seen, name = story.board(words), str(number)
+        wanted, claim = story.candidate(number, node.has), story.claim(number, node)
+        member = ThisNode(node=name, trial=node.trial, claim=claim, wanted=wanted, must_call=True)
+        found = find(seen, member, now=NOW)
+        settled = seen.with_entry(name, found.entry)
+        assert find(settled, member, now=NOW).entry == found.entry
+        last = remember(settled, member, found, boot=HERE, now=NOW)
+        assert not has_news(last, member, now=NOW)
+
+
+@pytest.mark.parametrize("more", [SECOND, MORE], ids=["newer", "more"])
+def test_nodes_that_failed_do_not_hold_back_what_they_try_next(more: Candidate) -> None:
+    assert not _stuck(Rollout("aa", worse="a", newer="a", next=more))
+    assert not _booted_twice(Rollout("aa", worse="a", newer="a", next=more))
+
+
+def test_the_last_steps_before_all_may_go_stop_nobody() -> None:
+    proven = tuple(says(f"note.{n}", Said.SOUND, like="a") for n in range(ENOUGH - 1))
+    assert not _stuck(Rollout("aa", moody="a", witnesses=proven))
+
+
+# --- a wrong rule is found out ------------------------------------------------------------------
+
+RULES = (decision, own_entry, rollout)
+MUTANTS = {mutant.name: mutant for module in RULES for mutant in mutants_of(module)}
+BAD_TWICE = {
+    "the board takes what was decided by an older one": (
+        "rollout._write: node._replace(stage=Stage.TOO_LATE) if node.stage is Stage.CLAIMS else "
+        "node -> node"
+    ),
+    "nobody waits for a node that tries it": (
+        "decision._is_busy: return entry.is_under_way -> return ()"
+    ),
+    "a failure is forgotten when its node tries a newer kernel": (
+        "own_entry.standing: yield (each if (each.said, each.shared) == (report.said, "
+        "report.shared) else report) -> pass"
+    ),
+    "a node on trial takes its entry back": (
+        "own_entry._result: _may_run(trial, claim, now) -> False"
+    ),
+}
+STUCK = {
+    "a permission that was not used is never given back": (
+        "own_entry._result: _may_run(trial, claim, now) -> True"
+    ),
+    "a success counts as trying for ever": (
+        "decision._is_busy: return not is_settled(entry, board.rules, now) -> return True"
+    ),
+    "nobody is ever late enough": (
+        "decision.ask: seconds_since(success.at, now) >= late -> "
+        "seconds_since(success.at, now) < late"
+    ),
+}
+
+
+@pytest.mark.parametrize("name", BAD_TWICE.values(), ids=BAD_TWICE)
+def test_a_rule_that_boots_it_twice_is_found_out(name: str) -> None:
+    with MUTANTS[name].alive():
+        assert _booted_twice(Rollout("aa", bad="a", newer="a"))
+
+
+@pytest.mark.parametrize("name", STUCK.values(), ids=STUCK)
+def test_a_rule_that_stops_a_good_one_is_found_out(name: str) -> None:
+    with MUTANTS[name].alive():
+        assert _stuck(Rollout("aB"))
+
+
+def test_a_rule_that_lets_nodes_that_failed_wait_for_one_another_is_found_out() -> None:
+    rule = "entry.unless and {*entry.unless} <= {*candidate.parts}"
+    with MUTANTS[f"decision._holds_back: {rule} -> False"].alive():
+        assert _stuck(Rollout("aa", worse="a", newer="a", next=MORE))

@@ -1,0 +1,37 @@
+"""Settings on the board: the forms of a duration, and mistakes that must not let anybody go."""
+
+import pytest
+
+from tests.unit.features.fleet.rules.samples import NEW, at
+from trialboot.core.words import Answer
+from trialboot.features.fleet.rules.decision import ask
+from trialboot.features.fleet.rules.messages import parse_board
+
+
+@pytest.mark.parametrize(("text", "seconds"), [("1h30m", 5400), ("30 m", 1800), ("86400s", 86400)])
+def test_soak_is_a_duration_as_elsewhere_or_as_in_releases(text: str, seconds: int) -> None:
+    board = parse_board({"soak": text}, "1")
+    assert (board.rules.soak, board.unread) == (seconds, ())
+
+
+@pytest.mark.parametrize(
+    ("key", "value"),
+    [("Gate", "closed"), ("RECALL", "6.1"), ("recall", "kernel"), ("recall", "x y")],
+)
+def test_mistake_that_may_hide_a_stop_is_reported_and_stops_all(key: str, value: str) -> None:
+    board = parse_board({key: value}, "1")
+    assert [text.partition(":")[0] for text in board.unread] == [key]
+    assert ask(board, "me", NEW, now=at(0)).answer is Answer.WAIT
+
+
+def test_setting_of_a_later_release_is_reported_and_stops_nobody() -> None:
+    board = parse_board({"colour": "red"}, "1")
+    assert board.unread == ("colour: no such setting",)
+    assert ask(board, "me", NEW, now=at(0)).is_given
+
+
+def test_lists_are_split_at_commas_and_lines() -> None:
+    data = {"first": "a, b\ncanary-*", "recall": "6.12.9-amd64, argument console=tty0,9600\n \n"}
+    rules = parse_board(data, "1").rules
+    assert rules.first == ("a", "b", "canary-*")
+    assert rules.recall == ("kernel 6.12.9-amd64", "argument console=tty0,9600")

@@ -1,0 +1,146 @@
+"""What a node writes on the board while it compares its boots, and what the others make of it."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.trial import faults
+from tests.unit.core.trial.faults import (
+    BLAMED,
+    BROKEN_ON_BOTH,
+    CUT_OFF,
+    CUT_OFF_ON_BOTH,
+    GOOD,
+    NO_CARD,
+    ON_TRIAL,
+    SOUND,
+    Step,
+    play,
+)
+from tests.unit.features.fleet.rules.samples import NEW, at, board, says
+from trialboot.core.gate.board import Board, Claim, Entry, Permission
+from trialboot.core.trial.events import Retried
+from trialboot.core.words import Answer, Said
+from trialboot.features.fleet.rules.decision import ask
+from trialboot.features.fleet.rules.messages import entry_text, parse_board
+from trialboot.features.fleet.rules.own_entry import ThisNode, joined, own_entry
+from trialboot.features.fleet.rules.poll import Looked, has_news
+from trialboot.features.fleet.rules.poll_times import why_keep_slot
+
+CLAIM = Claim(fingerprint=faults.NEW.boot_set.fingerprint, candidate=NEW, at=at(2))
+NOW = at(20)
+
+
+def this(story: tuple[Step, ...], claim: Claim | None = CLAIM) -> ThisNode:
+    return ThisNode(node="n1", trial=play(*story).trial, claim=claim)
+
+
+def written(before: Board, node: ThisNode, now: str = NOW) -> Board:
+    """Return the board after a poll of n1, as another node reads it."""
+    entry = own_entry(before, node, now=now)
+    read = parse_board({"node.n1": entry_text(entry)} if entry else {}, "1")
+    assert read.entry_of("n1") == entry
+    return read
+
+
+def after_each_step(story: tuple[Step, ...]) -> Board:
+    found = board()
+    for end in range(len(ON_TRIAL), len(story) + 1):
+        found = written(found, this(story[:end]))
+    return found
+
+
+def answer(found: Board) -> Permission:
+    return ask(found, "n2", NEW, now=NOW)
+
+
+STORIES = {
+    "a fault on the node": ((*ON_TRIAL, NO_CARD), Answer.FAILED, "it failed on n1"),
+    "a doubtful fault": ((*ON_TRIAL, CUT_OFF, GOOD), Answer.WAIT, "cause is not known yet"),
+    "the known-good is sound": (BLAMED, Answer.FAILED, "it failed on n1"),
+    "both are cut off": (CUT_OFF_ON_BOTH, Answer.GO, "this node tries it first"),
+    "the cluster is back": ((*CUT_OFF_ON_BOTH, SOUND), Answer.GO, "this node tries it first"),
+    "both are broken": (BROKEN_ON_BOTH, Answer.FAILED, "its trial on n1 decided nothing"),
+    "a cold start cures it": ((*BROKEN_ON_BOTH, GOOD, SOUND), Answer.FAILED, "decided nothing"),
+    "retry": ((*BROKEN_ON_BOTH, SOUND, Retried(at="")), Answer.GO, "this node tries it first"),
+}
+
+
+@pytest.mark.parametrize(("story", "expected", "why"), STORIES.values(), ids=STORIES)
+def test_the_next_node_gets_the_same_answer_however_late_the_first_one_writes(
+    story: tuple[Step, ...], expected: Answer, why: str
+) -> None:
+    trying = after_each_step(ON_TRIAL)
+    late, later_claim = written(trying, this(story)), written(trying, this(story, None))
+    for found in (after_each_step(story), late, later_claim):
+        assert answer(found).answer is expected
+        assert all(each.said is not Said.SOUND for each in found.said_by("n1"))
+    assert why in answer(after_each_step(story)).why
+    assert why in answer(late).why
+
+
+def test_a_fault_from_elsewhere_is_never_written_as_a_failure_and_leaves_no_entry() -> None:
+    story = (*CUT_OFF_ON_BOTH, SOUND)
+    boards = [after_each_step(story[:end]) for end in range(len(ON_TRIAL), len(story) + 1)]
+    assert {each.said for found in boards for each in found.said_by("n1")} == {Said.TRYING}
+    assert not boards[-1].entries
+
+
+@pytest.mark.parametrize("story", [CUT_OFF_ON_BOTH, BROKEN_ON_BOTH, (*CUT_OFF_ON_BOTH, SOUND)])
+def test_the_result_of_a_comparison_is_written_once_and_at_once(story: tuple[Step, ...]) -> None:
+    for polled, is_news in ((story[:-1], True), (story, False)):
+        last = Looked(boot=this(story).trial.boot, entry=after_each_step(polled).entry_of("n1"))
+        assert has_news(last, this(story), now=NOW) is is_news
+
+
+def test_two_nodes_with_a_lasting_fault_from_elsewhere_hold_the_rest() -> None:
+    first, second = (replace(says(name, Said.TRYING), shared=True) for name in ("a", "b"))
+    assert answer(board(first)).answer is Answer.GO
+    assert answer(board(first, second)) == Permission(
+        answer=Answer.WAIT,
+        why="a and 1 more have a fault on their known-good too, and are not sound again yet",
+    )
+
+
+def test_a_fault_from_elsewhere_does_not_hide_a_failure_from_the_oldest_nodes() -> None:
+    failed = says("a", Said.WORSE, 0, "kernel 1")
+    entry = joined(replace(says("a", Said.TRYING, 5), shared=True), failed)
+    assert entry
+    assert entry.all[0] == failed
+
+
+@pytest.mark.parametrize("value", ['"yes"', "1", "null"])
+def test_an_unreadable_mark_leaves_a_node_trying(value: str) -> None:
+    found = parse_board({"node.a": f'{{"is":"trying","shared":{value}}}'}, "1")
+    assert answer(found).answer is Answer.WAIT
+
+
+def report_in(found: Board) -> tuple[Said, str]:
+    entry: Entry | None = found.entry_of("n1")
+    assert entry
+    return entry.said, entry.why
+
+
+def test_a_fault_from_elsewhere_in_the_soak_makes_the_fleet_wait_until_it_is_over() -> None:
+    story = (*ON_TRIAL, SOUND, CUT_OFF)
+    broken = after_each_step(story)
+    assert report_in(broken) == (Said.TRYING, "cut off")
+    assert written(broken, this(story), at(600)) == broken
+    assert report_in(written(broken, this((*story, SOUND)))) == (Said.SOUND, "")
+    assert report_in(written(broken, this((*story, NO_CARD)), at(600))) == (Said.WORSE, "no card")
+
+
+@pytest.mark.parametrize(
+    ("story", "why"),
+    [
+        (BLAMED, "6.1-new failed here"),
+        ((*BROKEN_ON_BOTH, SOUND), "6.1-new is not proven here"),
+        (CUT_OFF_ON_BOTH, "6.1-new is not proven here"),
+        ((*CUT_OFF_ON_BOTH, SOUND), ""),
+    ],
+)
+def test_a_fleetlock_slot_is_released_once_a_fault_from_elsewhere_is_over(
+    story: tuple[Step, ...], why: str
+) -> None:
+    found = why_keep_slot(play(*story).trial, CLAIM, now=NOW, uptime=3600)
+    assert found.partition(":")[0] == why

@@ -1,0 +1,307 @@
+"""A reboot asks for the candidate that waits, and no answer is a no. With leave it cordons."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.fakes.folder import folder_host, write
+from tests.fakes.lockserver import LockServer
+from tests.unit.cluster.test_node import condition_of
+from tests.unit.core.trial import test_machine as trials
+from tests.unit.core.trial.test_reboot import OUTLOOK
+from tests.unit.features.fleet.rules.samples import NEW, says
+from tests.unit.features.fleet.test_poll_worker import MINE, armed_host, configure
+from tests.unit.features.fleet.test_poll_worker import WAITING as ARMED
+from trialboot.core.errors import HostError
+from trialboot.core.facts import Unknown
+from trialboot.core.gate.board import Asked, Membership, Waiting
+from trialboot.core.timestamp import NEVER
+from trialboot.core.trial.downtime import Absence
+from trialboot.core.trial.values import Decision, Hold
+from trialboot.core.words import Answer, Phase, Said
+from trialboot.features.fleet import ask_worker
+from trialboot.features.fleet.rules.messages import entry_text, parse_board
+from trialboot.nextboot.waiting import is_waiting
+from trialboot.writers import store
+
+pytestmark = pytest.mark.usefixtures("compared")
+
+REBOOT = "  412 reboot.target start waiting\n"
+
+
+class Down:
+    """A host that goes down, and what it is told."""
+
+    def __init__(self, host, jobs=REBOOT):
+        self.jobs = jobs
+        self.host = folder_host(host.root, run=self._run)
+
+    def _run(self, argv, **_):
+        assert argv == ["systemctl", "list-jobs", "--no-legend", "reboot.target"]
+        if not self.jobs:
+            raise HostError("«systemctl» exited with 1")
+        return self.jobs
+
+    def asks(self):
+        ask_worker.work(self.host)
+        return self.answer()
+
+    def answer(self):
+        found = store.load(self.host, store.PERMISSION, Asked)
+        assert not isinstance(found, Unknown)
+        return found
+
+
+@pytest.fixture
+def down(tmp_path, keys, server):
+    """An armed node that has seen the board, and goes down for a reboot."""
+    host = armed_host(tmp_path, keys, server)
+    configure(host)
+    store.save(host, store.MEMBERSHIP, Membership(seen=True))
+    return Down(host)
+
+
+def sent(server):
+    """Return the requests to the board."""
+    return [request.method for request in server.log if "/configmaps/" in request.path]
+
+
+def is_cordoned(server):
+    return server.nodes["node-a"]["spec"].get("unschedulable", False)
+
+
+def said(server):
+    return parse_board(server.board, "").entry_of("node-a")
+
+
+def test_the_first_node_says_that_it_tries_the_candidate_and_may_go(down, server):
+    asked = down.asks()
+    assert asked.permission.answer is Answer.GO
+    assert asked.fingerprint == ARMED.candidate.boot_set.fingerprint
+    assert (said(server).said, said(server).candidate) == (Said.TRYING, NEW)
+    assert sent(server) == ["GET", "PATCH"]
+    claim = store.load_membership(down.host).claim
+    assert (claim.fingerprint, claim.candidate) == (asked.fingerprint, NEW)
+    assert isinstance(store.load(down.host, store.WAITING, Waiting), Waiting)
+    assert store.load(down.host, store.ASKED, Asked) == asked
+    assert is_cordoned(server)
+
+
+def test_what_failed_here_before_stays_on_the_board(down, server):
+    failed = replace(says("node-a", Said.WORSE, 0, "kernel 1"), why="no route")
+    server.add_board({MINE: entry_text(failed)})
+    assert down.asks().permission.is_given
+    assert [each.said for each in said(server).all] == [Said.TRYING, Said.WORSE]
+    assert failed in said(server).all
+
+
+def test_the_second_node_waits_and_writes_nothing(down, server):
+    server.add_board({"node.worker-1": entry_text(says("worker-1", Said.TRYING))})
+    asked = down.asks()
+    assert asked.permission.answer is Answer.WAIT
+    assert "worker-1" in asked.permission.why
+    assert [entry.node for entry in asked.entries] == ["worker-1"]
+    assert sent(server) == ["GET"]
+    assert store.load_membership(down.host).claim is None
+    assert is_waiting(down.host, ARMED)
+    assert not is_cordoned(server), "it boots the known-good"
+
+
+@pytest.fixture
+def alone(down):
+    """The same node, whose operator has said go-alone."""
+    fingerprint = ARMED.candidate.boot_set.fingerprint
+    store.save_decision(down.host, Decision(trial=replace(ARMED, alone=fingerprint)))
+    return down
+
+
+@pytest.mark.parametrize("others", [Said.TRYING, Said.WORSE])
+def test_on_the_operators_word_a_node_goes_alone_and_says_so(alone, server, others):
+    server.add_board({"node.worker-1": entry_text(says("worker-1", others))})
+    asked = alone.asks()
+    assert asked.permission.answer is Answer.GO
+    assert "by the operator's decision, although" in asked.permission.why
+    assert "worker-1" in asked.permission.why
+    assert said(server).said is Said.TRYING
+    assert store.load_membership(alone.host).claim.candidate == NEW
+
+
+def test_a_node_that_goes_alone_needs_no_cluster(alone, server):
+    server.refuse_connections()
+    asked = alone.asks()
+    assert asked.permission.answer is Answer.GO
+    assert store.load_membership(alone.host).claim.candidate == NEW
+
+
+def test_whoever_goes_alone_is_still_remembered(alone):
+    """Without what it changes nothing can be claimed, and a failure would not count."""
+    alone.host.path(store.OUTLOOK).unlink()
+    assert alone.asks().permission.answer is Answer.WAIT
+
+
+def test_who_is_overtaken_decides_again_and_not_for_ever(down, server):
+    server.fail_next(409, method="PATCH", path="configmaps")
+    assert down.asks().permission.answer is Answer.GO
+    assert sent(server) == ["GET", "PATCH"] * 2
+    server.change_board({MINE: None})
+    server.fail_next(409, method="PATCH", times=99, path="configmaps")
+    before = down.host.monotonic()
+    assert down.asks().permission.answer is Answer.AWAY
+    assert 10 < down.host.monotonic() - before <= 20
+
+
+@pytest.mark.parametrize("status", [0, 401, 403, 503])
+def test_no_answer_is_a_no(down, server, status):
+    if status:
+        server.fail_next(status, times=9)
+    else:
+        server.refuse_connections()
+    assert down.asks().permission.answer is Answer.AWAY
+    assert store.load_membership(down.host) == Membership(seen=True)
+
+
+def test_a_board_that_was_deleted_asks_nothing_of_anybody(down, server):
+    server.remove_board()
+    assert down.asks().permission.answer is Answer.OFF
+    assert not store.load_membership(down.host).seen
+    assert is_waiting(down.host, ARMED)
+
+
+def test_what_waits_goes_without_a_question_where_there_is_no_board_any_more(down, server):
+    candidate = ARMED.candidate
+    store.save(down.host, store.MEMBERSHIP, Membership())
+    waiting = Waiting(entry=candidate.entry, fingerprint=candidate.boot_set.fingerprint)
+    store.save(down.host, store.WAITING, waiting)
+    assert down.asks().permission.answer is Answer.OFF
+    assert sent(server) == []
+
+
+@pytest.fixture
+def single(down):
+    """The same node in a cluster without a board: the boot loader has the one-shot already."""
+    store.save(down.host, store.MEMBERSHIP, Membership())
+    return down
+
+
+def test_a_node_that_never_saw_a_board_asks_nothing_and_cordons(single, server, capsys):
+    server.date = "Tue, 22 Dec 2026 12:00:00 GMT"
+    assert single.asks() is None
+    assert capsys.readouterr().err == ""
+    assert store.load(single.host, store.ABSENCE, Absence).since == "2026-12-22T12:00:00Z"
+    assert sent(server) == []
+    assert store.load(single.host, store.WAITING, Waiting) is None
+    assert is_cordoned(server)
+    condition = condition_of(server)
+    assert (condition["status"], condition["reason"]) == ("Unknown", "TrialAhead")
+
+
+NO_TRIAL: dict[str, object] = {
+    "observe mode": 'mode = "observe"',
+    "no cluster": 'mode = "armed"\nnode.enabled = false',
+    "it rests": trials.STEADY,
+    "the trial is on": replace(ARMED, phase=Phase.TRIAL),
+    "nothing is pinned": replace(ARMED, pinned=False),
+    "there is no candidate": replace(ARMED, candidate=None),
+    "it was held a moment ago": replace(ARMED, hold=Hold(at=NEVER, why="freeze")),
+}
+
+
+@pytest.mark.parametrize("seen", [True, False], ids=["with a board", "without"])
+@pytest.mark.parametrize("why", NO_TRIAL.values(), ids=NO_TRIAL)
+def test_what_leads_into_no_trial_asks_nobody_and_does_not_cordon(down, server, why, seen):
+    store.save(down.host, store.MEMBERSHIP, Membership(seen=seen))
+    if isinstance(why, str):
+        write(down.host.root, "/etc/trialboot/trialboot.toml", why)
+    else:
+        store.save_decision(down.host, Decision(trial=why))
+    assert (down.asks(), sent(server)) == (None, [])
+    assert not is_cordoned(server)
+
+
+def test_what_an_earlier_boot_has_armed_does_not_cordon(single, server):
+    single.host.path("/proc/sys/kernel/random/boot_id").write_text("another\n")
+    assert single.asks() is None
+    assert not is_cordoned(server)
+
+
+def test_a_cluster_that_is_away_holds_no_reboot_up(single, server, capsys):
+    server.refuse_connections()
+    assert single.asks() is None
+    assert "the node is cordoned once it runs again: " in capsys.readouterr().err
+
+
+def test_the_cordon_of_somebody_else_stays_his(single, server):
+    server.cordon_as("kubectl-cordon")
+    single.asks()
+    assert "trialboot.io/cordoned" not in server.nodes["node-a"]["metadata"]["annotations"]
+
+
+@pytest.mark.parametrize("jobs", ["  9 poweroff.target start waiting\n", "no jobs\n"])
+def test_only_a_reboot_asks_and_an_older_answer_is_gone(down, server, jobs):
+    assert down.asks()
+    server.log.clear()
+    down.jobs = jobs
+    assert (down.asks(), sent(server)) == (None, [])
+
+
+def test_what_cannot_be_told_for_a_reboot_has_no_permission(down, server):
+    down.jobs = ""
+    with pytest.raises(HostError, match="no permission is asked for: «systemctl» exited with 1"):
+        down.asks()
+    assert (down.answer(), sent(server)) == (None, [])
+
+
+@pytest.mark.parametrize("change", ["gone", "unread", "another"])
+def test_what_the_last_outlook_does_not_know_is_not_asked_for(down, server, change):
+    if change == "gone":
+        down.host.path(store.OUTLOOK).unlink()
+    else:
+        wanted = trials.OTHER if change == "another" else OUTLOOK.wanted
+        parts = NEW.parts if change == "another" else ()
+        store.save(down.host, store.OUTLOOK, replace(OUTLOOK, wanted=wanted, parts=parts))
+    asked = down.asks()
+    assert asked.permission.answer is Answer.WAIT
+    assert "what it changes was not read" in asked.permission.why
+    assert sent(server) == []
+
+
+def test_leave_that_cannot_be_remembered_is_none(down):
+    """Else a candidate that fails would count as one that was never tried."""
+    down.host.path(f"{store.STATE}/.fleet.json.draft").mkdir()
+    asked = down.asks()
+    assert asked.permission.answer is Answer.WAIT
+    assert "fleet.json cannot be written" in asked.permission.why
+    assert is_waiting(down.host, ARMED)
+
+
+def test_a_candidate_that_was_taken_and_never_came_up_is_not_asked_for_again(down, server):
+    assert down.asks()
+    store.remove(down.host, store.WAITING)  # as `take_turn` does
+    server.log.clear()
+    assert (down.asks(), sent(server)) == (None, [])
+
+
+def test_a_retry_counts_for_the_very_next_reboot(down, server):
+    """Also before the next look at the board."""
+    server.add_board({MINE: entry_text(says("node-a", Said.WORSE))})
+    assert down.asks().permission.answer is Answer.FAILED
+    forgiven = replace(ARMED, forgiven_at="2026-01-01T01:00:00Z")
+    store.save_decision(down.host, Decision(trial=forgiven))
+    assert down.asks().permission.answer is Answer.GO
+
+
+def test_a_lock_is_asked_instead_of_the_board(down, server):
+    machine = down.host.path("/etc/machine-id")
+    machine.unlink()
+    with LockServer() as lock:
+        configure(down.host, f'[fleet]\nlock = "{lock.url}"')
+        assert "/etc/machine-id" in down.asks().permission.why
+        machine.write_text(f"{'5' * 32}\n")
+        assert down.asks().permission.answer is Answer.GO
+        store.save(down.host, store.MEMBERSHIP, Membership())
+        lock.holders["default"] = {"somebody"}
+        assert not down.asks().permission.is_given
+        alone = replace(ARMED, alone=ARMED.candidate.boot_set.fingerprint)
+        store.save_decision(down.host, Decision(trial=alone))
+        assert down.asks().permission.is_given
+    assert sent(server) == []

@@ -1,0 +1,83 @@
+"""trialboot fleet: it reads the state file, and says how old the answer is."""
+
+import json
+from dataclasses import replace
+
+from tests.unit.cli.shell import Shell
+from tests.unit.features.fleet.rules.samples import NEW as KERNEL
+from tests.unit.report.test_state import NEW, state, trial
+from trialboot.core.gate.board import Asked, Permission
+from trialboot.core.words import Answer, Phase
+from trialboot.writers import store
+
+NOW = "2026-01-01T12:00:00Z"
+FIRST = "worker-1 tries it first"
+ASKED = Asked(
+    at="2026-01-01T11:56:00Z",
+    permission=Permission(answer=Answer.WAIT, why=FIRST),
+    fingerprint=NEW.boot_set.fingerprint,
+    candidate=KERNEL,
+)
+
+
+def test_the_answer_comes_with_its_age(shell: Shell) -> None:
+    armed = trial(Phase.ARMED, candidate=NEW)
+    shell.knows(state(armed, asked=ASKED, is_member=True, no_permission=FIRST))
+    assert shell.run("fleet") == 0
+    assert shell.out.startswith(f"WAITING: {FIRST}\n")
+    assert "  asked      4 minutes ago\n" in shell.out
+    assert [call[-1] for call in shell.calls] == ["LookAtBoard"]
+
+
+def test_board_is_read_although_the_last_answer_is_fresh(shell: Shell) -> None:
+    armed = trial(Phase.ARMED, candidate=NEW)
+    go = Permission(answer=Answer.GO, why="this node tries it first")
+    shell.knows(state(armed, asked=replace(ASKED, at="2026-01-01T11:59:50Z", permission=go)))
+    shell.becomes = [state(armed, asked=replace(ASKED, at=NOW), no_permission=FIRST)]
+    assert shell.run("fleet") == 0
+    assert FIRST in shell.out
+    assert shell.clock.seconds < 1
+
+
+def test_board_that_was_just_applied_is_found(shell: Shell) -> None:
+    steady, asked = trial(Phase.STEADY), replace(ASKED, at=NOW, fingerprint=None)
+    shell.knows(state(steady))
+    store.save(shell.host, store.ASKED, asked)  # the daemon has not published it yet
+    shell.becomes = [state(steady), state(steady, asked=asked, is_member=True)]
+    assert shell.run("fleet", "--json") == 0
+    assert json.loads(shell.out)["fleet"]["at"] == NOW
+
+
+def test_answer_that_there_is_no_board_ends_the_wait(shell: Shell) -> None:
+    shell.knows(state(trial(Phase.STEADY)))
+    off = Asked(at=NOW, permission=Permission(answer=Answer.OFF, why="no board"))
+    store.save(shell.host, store.ASKED, off)
+    assert shell.run("fleet") == 0
+    assert (shell.asked, shell.clock.seconds) == (["LookAtBoard"], 0)
+
+
+def test_tools_read_what_a_reboot_does_and_what_nodes_say(shell: Shell) -> None:
+    made = state(
+        trial(Phase.ARMED, candidate=NEW), asked=ASKED, is_member=True, no_permission=FIRST
+    )
+    shell.knows(made)
+    assert shell.run("fleet", "--json") == 0
+    found = json.loads(shell.out)
+    assert (found.pop("format"), found.pop("held_back")) == (1, FIRST)
+    assert found == {key: made[key] for key in ("phase", "known_good", "candidate", "fleet")}
+
+
+def test_a_fleetlock_server_is_named(shell: Shell) -> None:
+    shell.knows(state(trial(Phase.STEADY)))
+    shell.configure('[fleet]\nlock = "https://locks.example.com"\n')
+    assert shell.run("fleet") == 0
+    assert shell.out == (
+        "FLEETLOCK: each reboot that tries a change asks https://locks.example.com\n"
+    )
+
+
+def test_a_configuration_with_a_mistake_hides_no_answer(shell: Shell) -> None:
+    shell.knows(state(trial(Phase.STEADY)))
+    shell.configure("[fleet\n")
+    assert shell.run("fleet") == 0
+    assert shell.out.startswith("NO BOARD")

@@ -1,0 +1,88 @@
+"""Many nodes write to the fleet's board at the same time."""
+
+import http.client
+import threading
+import time
+from collections import Counter
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+from tests.fakes import kubelet
+from tests.fakes.apiserver import ApiServer
+from tests.unit.features.fleet.test_board_client import KERNEL, entry, read, sent
+from trialboot.cluster.api import Api, ConflictError
+from trialboot.core.errors import ClusterError
+from trialboot.core.gate.board import Board, Entry
+from trialboot.core.words import Said
+from trialboot.features.fleet.board_client import settle_entry, write_entry
+from trialboot.features.fleet.rules.decision import ask
+from trialboot.features.fleet.rules.messages import entry_text
+from trialboot.host.door import Host
+
+
+def at_once(
+    server: ApiServer, root: Path, count: int, act: Callable[[Api, Board, str], Any]
+) -> dict[str, Any]:
+    """Let so many nodes read the board, and then act in the same moment; return their results.
+
+    Five times as fast as in life: who was too late comes back within eight seconds.
+    """
+    names = [f"worker-{number}" for number in range(count)]
+    server.tokens = {name: f"system:node:{name}" for name in names}
+    all_have_read = threading.Barrier(count, timeout=300)
+    authority = kubelet.inline(server.pki.ca)
+    cluster = {"server": server.url, "certificate-authority-data": authority}
+
+    def live(name: str) -> Any:
+        host = Host(
+            root=root / name,
+            monotonic=lambda: 5 * time.monotonic(),
+            sleep=lambda seconds: time.sleep(seconds / 5),
+        )
+        kubelet.write(host, cluster=cluster, user={"token": name})
+        with Api(host, timeout=300) as api:
+            board = read(api)
+            all_have_read.wait()
+            return act(api, board, name)
+
+    with ThreadPoolExecutor(count) as pool:
+        return dict(zip(names, pool.map(live, names), strict=True))
+
+
+def test_of_two_hundred_nodes_at_once_one_is_first(server: ApiServer, tmp_path: Path) -> None:
+    def try_first(api: Api, board: Board, name: str) -> str:
+        try:
+            write_entry(api, board, name, entry(node=name))
+        except ConflictError:
+            return "second"
+        except ClusterError as error:
+            return str(error)
+        return "first"
+
+    server.add_board()
+    ends = at_once(server, tmp_path, 200, try_first)
+    assert Counter(ends.values()) == {"first": 1, "second": 199}
+    assert [ends[key.removeprefix("node.")] for key in server.board] == ["first"]
+    answers = {("GET", http.client.OK): 200, ("PATCH", http.client.OK): 1, ("PATCH", 409): 199}
+    assert Counter(sent(server)) == answers
+
+
+def test_many_nodes_that_ask_for_a_few_places_all_get_an_answer(
+    server: ApiServer, tmp_path: Path
+) -> None:
+    def ask_for_a_place(api: Api, board: Board, name: str) -> bool:
+        given = []
+
+        def decide(board: Board) -> Entry | None:
+            given.append(ask(board, name, KERNEL, now="2026-12-20T00:00:00Z").is_given)
+            return entry(node=name) if given[-1] else None
+
+        settle_entry(api, board, name, decide)
+        return given[-1]
+
+    proofs = {f"node.old-{n}": entry_text(entry(Said.SOUND, f"old-{n}")) for n in range(8)}
+    server.add_board(proofs)
+    assert sum(at_once(server, tmp_path, 40, ask_for_a_place).values()) == 8
+    assert len(server.log) < 5 * 40, "and not all again for each write"

@@ -1,0 +1,139 @@
+"""The node worker publishes the summary of the trial on the Node, and removes it again."""
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from tests.fakes.apiserver import ApiServer
+from tests.fakes.folder import folder_host, write
+from tests.unit.features.fleet.rules.nodes import BLESSED, RECOVERED, WAITING
+from trialboot.core.errors import ClusterAwayError
+from trialboot.core.trial.values import Decision, Trial, tell_cluster
+from trialboot.features.fleet.rules.summary import RETRY, SUMMARY, parse_summary
+from trialboot.host.door import Host
+from trialboot.workers import node, uninstall
+from trialboot.writers import store
+from trialboot.writers.store import RETRY_REQUEST
+
+pytestmark = pytest.mark.usefixtures("compared")
+
+AT = "2026-01-01T00:00:00Z"
+
+
+@pytest.fixture
+def host(host: Host, server: ApiServer) -> Host:
+    server.date = "Thu, 01 Jan 2026 12:00:00 GMT"
+    return folder_host(host.root)
+
+
+def deliver(host: Host, trial: Trial, reason: str = "BootProven") -> None:
+    write(host.root, "/proc/sys/kernel/random/boot_id", f"{trial.boot}\n")
+    store.save_decision(host, Decision(trial=trial))
+    store.save_desired(host, tell_cluster(trial, AT, reason, "words").desired)
+    node.work(host)
+
+
+def metadata(server: ApiServer) -> dict[str, Any]:
+    return server.nodes["node-a"]["metadata"]
+
+
+def conditions(server: ApiServer) -> set[str]:
+    return {condition["type"] for condition in server.nodes["node-a"]["status"]["conditions"]}
+
+
+def test_labels_name_what_waits_until_it_is_the_known_good(host: Host, server: ApiServer) -> None:
+    deliver(host, WAITING)
+    assert metadata(server)["labels"] == {
+        "trialboot.io/phase": "armed",
+        "trialboot.io/known-good": "6.1-good",
+        "trialboot.io/waiting": "6.1-new",
+    }
+    deliver(host, BLESSED)
+    assert metadata(server)["labels"] == {
+        "trialboot.io/phase": "steady",
+        "trialboot.io/known-good": "6.1-new",
+    }
+
+
+@pytest.mark.parametrize("release", ["6.12.57+deb13-cloud-amd64", "6.1.0+", "6.8~rc1." + "x" * 55])
+def test_api_server_accepts_the_label_of_any_release(
+    host: Host, server: ApiServer, release: str
+) -> None:
+    deliver(host, replace(BLESSED, known_good=replace(BLESSED.known_good, release=release)))
+    assert metadata(server)["labels"]["trialboot.io/known-good"].startswith(release[:3])
+    assert parse_summary(metadata(server)["annotations"][SUMMARY]).known_good == release
+
+
+def test_node_at_rest_sends_one_request(host: Host, server: ApiServer) -> None:
+    deliver(host, WAITING)
+    server.log.clear()
+    deliver(host, replace(WAITING, judged=BLESSED.judged))
+    assert [request.method for request in server.log] == ["GET"]
+
+
+def test_disarming_removes_labels_and_condition(host: Host, server: ApiServer) -> None:
+    deliver(host, WAITING)
+    deliver(host, BLESSED, "Observing")  # the boot loader could not be given back
+    assert conditions(server) == {"Ready", "BootProven"}
+    deliver(host, replace(BLESSED, pinned=False), "Observing")
+    assert metadata(server).keys().isdisjoint({"labels", "annotations"})
+    assert conditions(server) == {"Ready"}
+    server.log.clear()
+    node.work(host)
+    assert [request.method for request in server.log] == ["GET"]
+
+
+def test_removal_of_the_package_removes_them_and_leaves_a_cordon(
+    host: Host, server: ApiServer, capsys: pytest.CaptureFixture[str]
+) -> None:
+    deliver(host, Trial(boot=BLESSED.boot), "Stranded")
+    uninstall.work(host)
+    assert "labels" not in metadata(server)
+    assert conditions(server) == {"Ready"}
+    assert server.nodes["node-a"]["spec"] == {"unschedulable": True}
+    assert "«kubectl uncordon node-a» ends that" in capsys.readouterr().err
+
+
+def test_removal_succeeds_without_the_api_server(
+    host: Host, server: ApiServer, capsys: pytest.CaptureFixture[str]
+) -> None:
+    deliver(host, Trial(boot=BLESSED.boot))
+    server.refuse_connections()
+    uninstall.work(host)
+    assert "the Node may keep trialboot's labels" in capsys.readouterr().err
+
+
+def test_removal_from_a_node_that_only_observed_sends_nothing(
+    host: Host, server: ApiServer
+) -> None:
+    uninstall.work(host)
+    assert server.log == []
+
+
+def test_refused_labels_are_no_failure_and_lost_ones_are_sent_again(
+    host: Host, server: ApiServer, capsys: pytest.CaptureFixture[str]
+) -> None:
+    deliver(host, BLESSED)
+    server.fail_next(403, method="PATCH")
+    deliver(host, WAITING)
+    assert "the Node's labels were not written" in capsys.readouterr().err
+    server.fail_next(503, method="PATCH")
+    with pytest.raises(ClusterAwayError, match="labels"):
+        node.work(host)
+    node.work(host)
+    assert metadata(server)["labels"]["trialboot.io/phase"] == "armed"
+
+
+def test_request_for_a_retry_applies_only_to_the_failure_that_it_names(
+    host: Host, server: ApiServer
+) -> None:
+    deliver(host, RECOVERED)
+    token = parse_summary(metadata(server)["annotations"][SUMMARY]).token
+    server.change("node-a", {"metadata": {"annotations": {RETRY: token}}}, "kubectl-patch")
+    node.work(host)
+    assert host.exists(RETRY_REQUEST)
+    store.remove(host, RETRY_REQUEST)
+    deliver(host, replace(RECOVERED, forgiven_at=AT))  # it has failed once more
+    assert not host.exists(RETRY_REQUEST)
+    assert RETRY not in metadata(server)["annotations"]

@@ -1,0 +1,343 @@
+"""The look at the board: what it asks, what it writes there, and what it leaves on the host."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+
+from tests.fakes import kubelet
+from tests.fakes.apiserver import ApiServer
+from tests.fakes.folder import NOON, folder_host, write
+from tests.fakes.lockserver import LockServer
+from tests.fakes.pki import PKI
+from tests.unit.core.trial import test_machine as trials
+from tests.unit.core.trial.test_reboot import OUTLOOK
+from tests.unit.features.fleet.rules.samples import NEW, says
+from tests.unit.features.fleet.rules.test_own_entry import BLESSED
+from trialboot.core.errors import ClusterAwayError, HostError, RefusedError
+from trialboot.core.gate.board import Asked, Claim, Membership
+from trialboot.core.trial.values import Decision, Moment, Trial
+from trialboot.core.words import Answer, Said
+from trialboot.features.fleet import ask_worker, poll_worker
+from trialboot.features.fleet.rules.messages import entry_text, parse_board
+from trialboot.features.fleet.rules.poll import Looked
+from trialboot.features.fleet.stored_state import LOOKED, read_why_no_permission
+from trialboot.host.door import Host
+from trialboot.writers import reboot_flag, store
+
+pytestmark = pytest.mark.usefixtures("compared")
+
+MINE = "node.node-a"
+ARMED = Moment(at="2026-01-01T00:00:00Z", boot=trials.HERE, text="armed")
+WAITING = replace(trials.WAITING, story=(ARMED,))
+
+
+def armed_host(tmp_path: Path, keys: PKI, server: ApiServer) -> Host:
+    """Give a node that is armed for the new kernel, and has looked at its next boot."""
+    server.add_board()
+    kubelet.install(tmp_path / "root", keys, server.url)
+    host = folder_host(tmp_path / "root")
+    write(host.root, "/proc/sys/kernel/random/boot_id", f"{trials.HERE}\n")
+    write(host.root, "/proc/uptime", "5000.00 9.00\n")
+    write(host.root, "/etc/machine-id", f"{'5' * 32}\n")
+    remembers(host, WAITING)
+    store.save(host, store.OUTLOOK, replace(OUTLOOK, parts=NEW.parts, like=NEW.like))
+    return host
+
+
+@pytest.fixture
+def host(tmp_path: Path, keys: PKI, server: ApiServer) -> Host:
+    return armed_host(tmp_path, keys, server)
+
+
+def configure(host: Host, text: str = "") -> None:
+    write(host.root, "/etc/trialboot/trialboot.toml", f'mode = "armed"\n{text}\n')
+
+
+def remembers(host: Host, trial: Trial) -> None:
+    store.save_decision(host, Decision(trial=trial))
+
+
+def had_leave(host: Host) -> None:
+    claim = Claim(
+        fingerprint=trials.NEW.boot_set.fingerprint, candidate=NEW, at="2026-01-01T00:10:00Z"
+    )
+    store.save(
+        host, store.MEMBERSHIP, replace(store.load_membership(host), seen=True, claim=claim)
+    )
+
+
+def asked(host: Host) -> Asked:
+    found = store.load(host, store.ASKED, Asked)
+    assert isinstance(found, Asked)
+    return found
+
+
+def sent(server: ApiServer) -> list[str]:
+    """Return the requests that were not about the Node object."""
+    methods = [request.method for request in server.log if "/nodes/" not in request.path]
+    server.log.clear()
+    return methods
+
+
+def said(server: ApiServer) -> Said | None:
+    entry = parse_board(server.board, "").entry_of("node-a")
+    return entry.said if entry else None
+
+
+def has_called(host: Host, server: ApiServer) -> bool:
+    """Return whether the node requests its reboot. An offer to go first is no request."""
+    entry = parse_board(server.board, "").entry_of("node-a")
+    return looked(host).calls or (entry is not None and not entry.volunteers)
+
+
+# --- is there a board? --------------------------------------------------------------------------
+
+
+def test_a_cluster_without_the_manifest_has_no_board(host: Host, server: ApiServer) -> None:
+    server.cluster.has_role = False
+    poll_worker.work(host)
+    assert sent(server) == ["GET"]
+    assert asked(host).permission.answer is Answer.OFF
+    assert asked(host).fingerprint == trials.NEW.boot_set.fingerprint
+    membership = store.load_membership(host)
+    assert (membership.seen, membership.looked_at) == (False, asked(host).at)
+    assert read_why_no_permission(host, WAITING) == ""
+
+
+def test_a_host_without_a_cluster_has_no_board(host: Host, server: ApiServer) -> None:
+    host.path("/etc/kubernetes/kubelet.conf").unlink()
+    poll_worker.work(host)
+    assert sent(server) == []
+    assert not store.load_membership(host).seen
+    had_leave(host)
+    with pytest.raises(Exception, match="no kubelet credential found"):
+        poll_worker.work(host)
+    assert asked(host).permission.answer is Answer.AWAY
+
+
+def test_a_node_at_rest_asks_once_and_at_first_what_guards_the_board(
+    host: Host, server: ApiServer
+) -> None:
+    remembers(host, trials.STEADY)
+    poll_worker.work(host)
+    assert [request.path for request in server.log][1:] == ["/version"]
+    assert store.load_membership(host).has_policies is True
+    server.log.clear()
+    poll_worker.work(host)
+    assert sent(server) == ["GET"]
+    assert asked(host).fingerprint is None
+
+
+def test_a_board_that_was_deleted_is_none_any_more(host: Host, server: ApiServer) -> None:
+    poll_worker.work(host)
+    assert store.load_membership(host).seen
+    server.remove_board()
+    poll_worker.work(host)
+    assert not store.load_membership(host).seen
+    assert asked(host).permission.answer is Answer.OFF
+
+
+def test_a_server_that_is_away_is_a_no_once_the_board_was_seen(
+    host: Host, server: ApiServer
+) -> None:
+    server.refuse_connections()
+    with pytest.raises(ClusterAwayError):
+        poll_worker.work(host)
+    assert read_why_no_permission(host, WAITING) == ""
+    server.accept_connections()
+    poll_worker.work(host)
+    looked_at = store.load_membership(host).looked_at
+    server.refuse_connections()
+    with pytest.raises(ClusterAwayError):
+        poll_worker.work(host)
+    assert "did not answer" in read_why_no_permission(host, WAITING)
+    assert store.load_membership(host).looked_at == looked_at
+
+
+def test_a_right_that_was_lost_is_a_no_and_an_error(host: Host, server: ApiServer) -> None:
+    poll_worker.work(host)
+    server.cluster.has_role = False
+    with pytest.raises(RefusedError, match="no right to read"):
+        poll_worker.work(host)
+    assert store.load_membership(host).seen
+    assert "no right to read" in read_why_no_permission(host, WAITING)
+
+
+def test_who_has_the_node_part_switched_off_asks_nobody_and_waits_for_nobody(
+    host: Host, server: ApiServer
+) -> None:
+    poll_worker.work(host)
+    sent(server)
+    configure(host, "node.enabled = false")
+    poll_worker.work(host)
+    assert sent(server) == []
+    assert not store.load_membership(host).seen
+
+
+def test_a_memory_that_cannot_be_read_is_set_aside(host: Host) -> None:
+    write(host.root, store.MEMBERSHIP, "half")
+    poll_worker.work(host)
+    assert store.load_membership(host).looked_at == asked(host).at
+    assert len(list(host.path(store.STATE).glob("fleet.json.unreadable-*"))) == 1
+
+
+def test_a_server_that_tells_nobody_its_version_spoils_no_look(
+    host: Host, server: ApiServer
+) -> None:
+    server.add_board()
+    had_leave(host)
+    remembers(host, BLESSED)
+    server.fail_next(403, path="/version")
+    poll_worker.work(host)
+    membership = store.load_membership(host)
+    assert (membership.looked_at, membership.has_policies) == (asked(host).at, None)
+    assert isinstance(store.load(host, LOOKED, Looked), Looked)
+
+
+# --- the answer, and the entry ------------------------------------------------------------------
+
+
+def test_the_answer_names_who_goes_first_and_what_the_fleet_says(
+    host: Host, server: ApiServer
+) -> None:
+    first, other = says("worker-1", Said.TRYING), says("worker-2", Said.SOUND, 0, "kernel 1")
+    server.add_board({f"node.{entry.node}": entry_text(entry) for entry in (first, other)})
+    poll_worker.work(host)
+    assert sent(server) == ["GET"]
+    assert read_why_no_permission(host, WAITING) == "worker-1 tries it first"
+    assert (asked(host).candidate, asked(host).entries) == (NEW, (first,))
+
+
+def test_what_changed_since_it_was_armed_has_no_permission(host: Host) -> None:
+    store.save(host, store.OUTLOOK, replace(OUTLOOK, wanted=trials.OTHER, parts=NEW.parts))
+    poll_worker.work(host)
+    assert "was not read since it was armed" in read_why_no_permission(host, WAITING)
+
+
+@pytest.mark.parametrize(
+    ("trial", "word"), [(BLESSED, Said.SOUND), (trials.BACK, Said.WORSE), (trials.STEADY, None)]
+)
+def test_what_the_trial_has_come_to_replaces_that_it_is_tried(
+    host: Host, server: ApiServer, trial: Trial, word: Said | None
+) -> None:
+    server.add_board({MINE: entry_text(says("node-a", Said.TRYING))})
+    had_leave(host)
+    remembers(host, trial)
+    poll_worker.work(host)
+    assert sent(server)[:2] == ["GET", "PATCH"]
+    assert said(server) is word
+    poll_worker.work(host)
+    assert "PATCH" not in sent(server)
+
+
+def test_before_the_trial_knows_this_boot_nothing_is_taken_back(
+    host: Host, server: ApiServer
+) -> None:
+    server.add_board({MINE: entry_text(says("node-a", Said.TRYING))})
+    had_leave(host)
+    write(host.root, "/proc/sys/kernel/random/boot_id", f"{trials.LATER}\n")
+    poll_worker.work(host)
+    assert said(server) is Said.TRYING
+
+
+def test_a_board_that_is_deleted_meanwhile_is_none(host: Host, server: ApiServer) -> None:
+    had_leave(host)
+    remembers(host, BLESSED)
+    server.fail_next(409, method="PATCH")
+    poll_worker.work(replace(host, sleep=lambda _seconds: server.remove_board()))
+    assert not store.load_membership(host).seen
+
+
+# --- calling for the reboot ---------------------------------------------------------------------
+
+
+def looked(host: Host) -> Looked:
+    found = store.load(host, LOOKED, Looked)
+    assert isinstance(found, Looked)
+    return found
+
+
+def test_a_candidate_that_an_earlier_boot_has_armed_calls_for_a_reboot(
+    host: Host, server: ApiServer
+) -> None:
+    poll_worker.work(host)
+    assert (said(server), looked(host).calls) == (Said.NEXT, True)
+
+
+def test_nobody_calls_for_a_reboot_twice(host: Host, server: ApiServer) -> None:
+    write(host.root, reboot_flag.FLAG, "*** System restart required ***\n")
+    poll_worker.work(host)
+    assert not has_called(host, server)
+
+
+def test_a_clock_that_is_years_ahead_calls_for_no_reboot(host: Host, server: ApiServer) -> None:
+    remembers(host, replace(WAITING, story=(replace(ARMED, at="2026-01-01T11:00:00Z"),)))
+    server.date = "Thu, 01 Jan 2026 12:00:00 GMT"
+    ahead = replace(host, now=lambda: NOON + timedelta(days=4000))
+    poll_worker.work(ahead)
+    assert not has_called(host, server)
+
+
+def test_what_this_boot_has_armed_calls_for_no_reboot(host: Host, server: ApiServer) -> None:
+    remembers(host, replace(WAITING, story=(replace(ARMED, at=host.moment()),)))
+    poll_worker.work(host)
+    assert not has_called(host, server)
+
+
+# --- a whole trial ------------------------------------------------------------------------------
+
+
+def goes_down(host: Host) -> Host:
+    """Give the host with a systemd that is told to reboot."""
+
+    def run(argv: Sequence[str], **_: object) -> str:
+        assert argv[0] == "systemctl"
+        return "12 reboot.target start waiting\n"
+
+    return folder_host(host.path("/"), run=run)
+
+
+def test_first_node_writes_its_offer_its_trial_and_its_soak(host: Host, server: ApiServer) -> None:
+    configure(host, "")
+    store.save(host, store.MEMBERSHIP, Membership(seen=True, has_policies=True))
+    remembers(host, replace(WAITING, story=(replace(ARMED, at=host.moment()),)))
+    poll_worker.work(host)
+    ask_worker.work(goes_down(host))
+    assert said(server) is Said.TRYING
+    remembers(host, BLESSED)
+    poll_worker.work(host)
+    assert said(server) is Said.SOUND
+    assert sent(server) == ["GET", "PATCH"] * 3
+
+
+# --- FleetLock ----------------------------------------------------------------------------------
+
+
+def test_a_slot_is_given_back_after_a_sound_boot_and_no_board_is_asked(
+    host: Host, server: ApiServer
+) -> None:
+    with LockServer() as lock:
+        configure(host, f'[fleet]\nlock = "{lock.url}"')
+        lock.holders["default"].add("somebody")
+        poll_worker.work(host)  # this boot has no verdict
+        assert store.load(host, LOOKED, Looked) is None
+        ask_worker.work(goes_down(host))
+        lock.holders["default"].clear()
+        ask_worker.work(goes_down(host))
+        assert len(lock.holders["default"]) == 1
+        remembers(host, BLESSED)
+        poll_worker.work(host)
+        assert lock.holders["default"] == set()
+    assert looked(host) == Looked(boot=trials.HERE)
+    assert sent(server) == []
+
+
+def test_without_an_identity_no_slot_is_given_back(host: Host) -> None:
+    configure(host, '[fleet]\nlock = "http://127.0.0.1:1"')
+    remembers(host, BLESSED)
+    host.path("/etc/machine-id").unlink()
+    with pytest.raises(HostError, match="no slot is given back: /etc/machine-id"):
+        poll_worker.work(host)

@@ -1,0 +1,333 @@
+"""When the daemon has the board looked at, and when this host asks for its reboot."""
+
+from dataclasses import replace
+from itertools import pairwise
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.unit.core.trial import test_machine as trials
+from tests.unit.core.trial.test_reboot import OUTLOOK
+from tests.unit.daemon.desk import Desk
+from tests.unit.features.fleet.rules.nodes import RECALLED
+from tests.unit.features.fleet.rules.samples import NEW, at
+from tests.unit.features.fleet.rules.test_own_entry import BLESSED, CLAIM
+from tests.unit.features.fleet.rules.test_poll import GO, NO
+from trialboot.config import Config, Fleet, Node
+from trialboot.core.errors import ClusterAwayError, RefusedError
+from trialboot.core.gate.board import Asked, Membership, Permission, Recall
+from trialboot.core.trial.values import Decision, Moment
+from trialboot.core.words import Answer
+from trialboot.features.fleet.rules.poll import Looked
+from trialboot.features.fleet.rules.poll_times import RARELY, SOON
+from trialboot.features.fleet.scheduler import LONGEST_RUN, FleetLooks
+from trialboot.features.fleet.stored_state import LOOKED
+from trialboot.writers import reboot_flag, store
+
+HOUR, DAY = 3600, 86400
+FAILED = Permission(answer=Answer.FAILED, why="it failed on worker-1")
+
+
+class FleetDesk(Desk):
+    """Its worker ends once the daemon has set the timers that its start needs."""
+
+    worker = "fleet"
+
+    def __init__(self, root: Path) -> None:
+        self.permission = NO.permission
+        self.calls, self.seen = False, True
+        self.config = Config()
+        self.more: dict[str, Any] = {}
+        """Further fields of the worker's answer."""
+        self.recalls: list[tuple[str, ...]] = []
+        self.decision = Decision(trial=trials.STEADY)
+        self.outlook = replace(OUTLOOK, parts=NEW.parts, like=NEW.like)
+        super().__init__(root)
+        self.write("/etc/machine-id", "5" * 32)
+        self.write("/proc/uptime", "5000.00 9.00\n")
+
+    def begins(self) -> None:
+        self.fleet = FleetLooks(
+            super().begins(),
+            trials.HERE,
+            lambda: (self.decision, self.outlook, self.config),
+            lambda *recall: self.recalls.append(recall),
+        )
+
+    def remembers(self, membership: Membership) -> None:
+        store.save(self.host, store.MEMBERSHIP, membership)
+
+    def start(self) -> bool:
+        self.starts.append(self.clock.seconds)
+        return not self.refuses_jobs
+
+    def work(self) -> None:
+        now, trial = self.host.moment(), self.decision.trial
+        waits = trial.candidate.boot_set.fingerprint if trial.candidate else None
+        store.save(
+            self.host,
+            store.ASKED,
+            Asked(at=now, permission=self.permission, fingerprint=waits, **self.more),
+        )
+        store.save(self.host, LOOKED, Looked(boot=trials.HERE, calls=self.calls))
+        before = store.load_membership(self.host)
+        self.remembers(replace(before, seen=self.seen, looked_at=now))
+
+    def later(self, seconds: float) -> list[float]:
+        """Let time pass as the daemon does; give the starts since now, in seconds from now."""
+        begin, end = self.clock.seconds, self.clock.seconds + seconds
+        self.starts.clear()
+        self.fleet.learn()
+        while self.clock.seconds < end:
+            self.clock.sleep(10)
+            self.fleet.learn()
+            if "fleet" in self.loop.take_due():
+                before = len(self.starts)
+                self.fleet.start()
+                if len(self.starts) > before and not self.refuses_jobs:
+                    self.fleet.end(self.result())
+        return [start - begin for start in self.starts]
+
+    def arms(self) -> None:
+        self.decision = Decision(trial=trials.WAITING)
+
+
+@pytest.fixture
+def desk(tmp_path: Path) -> FleetDesk:
+    return FleetDesk(tmp_path)
+
+
+# --- when to look -------------------------------------------------------------------------------
+
+
+def test_a_node_at_rest_makes_one_request_a_day(desk: FleetDesk) -> None:
+    desk.later(DAY)  # it also looks when it was installed
+    assert len(desk.later(10 * DAY)) == 10
+    desk.begins()
+    assert len(desk.later(10 * DAY)) == 10
+
+
+def test_what_is_armed_is_asked_for_at_once_and_then_every_ten_minutes(desk: FleetDesk) -> None:
+    desk.later(DAY)
+    desk.arms()
+    assert desk.later(HOUR) == [10, *(10 + SOON * n for n in range(1, 6))]
+    desk.permission = FAILED
+    desk.later(SOON)
+    assert len(desk.later(10 * HOUR)) == 10
+
+
+@pytest.mark.parametrize("seen", [True, False], ids=["member", "no board so far"])
+def test_each_request_of_the_operator_reads_the_board(desk: FleetDesk, *, seen: bool) -> None:
+    desk.seen = seen
+    desk.later(DAY)
+    for _ in range(2):
+        desk.loop.set_timer("fleet", 0)  # as LookAtBoard does
+        assert desk.later(20) == [10]
+
+
+def test_request_before_the_first_snapshot_leaves_the_entry_alone(desk: FleetDesk) -> None:
+    desk.remembers(Membership(seen=True))
+    desk.decision = Decision(trial=replace(trials.STEADY, boot=trials.LATER))
+    desk.later(20)
+    desk.loop.set_timer("fleet", 0)
+    assert desk.later(20) == []
+
+
+def test_where_no_board_is_nobody_is_asked_again(desk: FleetDesk) -> None:
+    desk.seen, desk.permission = False, Permission(answer=Answer.OFF, why="no board")
+    desk.arms()
+    assert len(desk.later(DAY)) <= 2
+    assert len(desk.later(10 * DAY)) == 10
+
+
+def test_a_result_is_told_at_once(desk: FleetDesk) -> None:
+    desk.later(DAY)
+    desk.remembers(replace(store.load_membership(desk.host), claim=CLAIM))
+    desk.decision = Decision(trial=BLESSED)
+    assert desk.later(20) == [10]
+
+
+def test_first_it_is_read_what_runs_and_what_would_boot_next(desk: FleetDesk) -> None:
+    desk.decision = Decision(trial=replace(trials.WAITING, boot=trials.LATER))
+    assert desk.later(HOUR) == []
+    desk.arms()
+    outlook, desk.outlook = desk.outlook, None
+    assert desk.later(HOUR) == []
+    desk.outlook = outlook
+    assert desk.later(20) == [10]
+
+
+def test_without_the_node_part_nothing_is_asked(desk: FleetDesk) -> None:
+    desk.config = Config(node=Node(enabled=False))
+    desk.arms()
+    assert desk.later(3 * DAY) == []
+    assert desk.fleet.why_no_permission == ""
+
+
+def test_who_switches_the_node_part_off_leaves_the_fleet(desk: FleetDesk) -> None:
+    desk.arms()
+    desk.later(HOUR)
+    desk.config, desk.seen = Config(node=Node(enabled=False)), False
+    assert len(desk.later(DAY)) == 1
+
+
+def test_a_server_that_is_away_is_asked_again_and_one_that_refuses_rarely(desk: FleetDesk) -> None:
+    desk.later(DAY)
+    desk.arms()
+    desk.error = ClusterAwayError("no answer")
+    starts = desk.later(2 * HOUR)
+    assert [b - a for a, b in pairwise(starts)][:5] == [60, 120, 240, 480, SOON]
+    assert desk.publisher.trouble == ("fleet: no answer",)
+    desk.error = RefusedError("no right")
+    assert len(desk.later(DAY / 2)) < 20
+    desk.error = None
+    desk.later(RARELY)
+    assert desk.publisher.trouble == ()
+
+
+def test_where_no_board_was_seen_a_silent_server_is_no_trouble(desk: FleetDesk) -> None:
+    desk.error = ClusterAwayError("no answer")
+    assert 20 < len(desk.later(DAY)) < 35
+    assert desk.publisher.trouble == ()
+
+
+def test_a_look_whose_end_is_missed_is_repeated(desk: FleetDesk) -> None:
+    desk.arms()
+    desk.refuses_jobs = True
+    assert desk.later(HOUR)[:2] == [10, 10 + SOON]
+    desk.refuses_jobs = False
+    desk.fleet.learn()
+    desk.clock.sleep(SOON)
+    desk.fleet.start()
+    desk.clock.sleep(LONGEST_RUN)
+    assert desk.loop.take_due() == ["fleet"]
+
+
+def test_a_record_that_was_damaged_does_not_end_the_daemon(desk: FleetDesk) -> None:
+    desk.remembers(Membership(seen=True, looked_at="yesterday"))
+    assert desk.later(HOUR / 2) == []
+    (trouble,) = desk.publisher.trouble
+    assert trouble.startswith("fleet: when to read the rollout board: Invalid isoformat")
+
+
+def test_with_a_lock_the_slot_is_given_back_once_in_each_boot(desk: FleetDesk) -> None:
+    desk.config = Config(fleet=Fleet(lock="http://127.0.0.1:1"))
+    desk.decision = Decision(trial=replace(BLESSED, judged=None))
+    assert desk.later(HOUR) == []
+    desk.decision = Decision(trial=BLESSED)
+    assert desk.later(3 * DAY) == [10]
+    desk.arms()
+    assert (desk.fleet.asked, desk.fleet.why_no_permission) == (None, "")
+
+
+def test_with_a_lock_a_missed_candidate_needs_an_answer_before_the_next_reboot(
+    desk: FleetDesk,
+) -> None:
+    desk.config = Config(fleet=Fleet(lock="http://127.0.0.1:1"))
+    story = (Moment(at=at(0), boot=trials.LATER, text="armed"),)
+    desk.decision = Decision(trial=replace(trials.WAITING, story=story))
+    assert "has not been asked yet" in desk.fleet.why_no_permission
+    assert desk.later(20) == [10]
+    assert desk.fleet.why_no_permission == NO.permission.why
+    desk.permission = GO.permission
+    desk.loop.set_timer("fleet", 0)  # as may-reboot does
+    assert desk.later(20) == [10]
+    assert desk.fleet.why_no_permission == ""
+    assert desk.later(DAY) == []
+
+
+# --- what follows from the answer ---------------------------------------------------------------
+
+
+def test_people_are_told_why_a_reboot_would_not_try_it(desk: FleetDesk) -> None:
+    assert desk.fleet.asked is None
+    desk.arms()
+    desk.later(20)
+    assert desk.fleet.why_no_permission == "worker-1 tries it first"
+    desk.permission = GO.permission
+    desk.later(SOON)
+    assert desk.fleet.why_no_permission == ""
+
+
+def test_this_host_asks_for_a_reboot_while_it_is_its_turn(desk: FleetDesk) -> None:
+    flag = desk.host.path(reboot_flag.FLAG)
+    desk.arms()
+    desk.calls = True
+    desk.later(20)
+    assert flag.exists()
+    desk.calls = False
+    desk.later(SOON)
+    assert not flag.exists()
+    desk.calls = True
+    desk.later(SOON)
+    desk.decision = Decision(trial=trials.STEADY)
+    desk.fleet.learn()
+    assert not flag.exists()
+
+
+def test_a_call_ends_with_its_boot(desk: FleetDesk) -> None:
+    store.save(desk.host, LOOKED, Looked(boot=trials.LATER, calls=True))
+    desk.remembers(Membership(seen=True, looked_at=at(719)))
+    desk.arms()
+    desk.fleet.learn()
+    assert not desk.host.exists(reboot_flag.FLAG)
+
+
+def test_a_flag_that_cannot_be_written_is_a_trouble(desk: FleetDesk) -> None:
+    desk.arms()
+    desk.calls = True
+    place = desk.host.path("/run")
+    desk.later(20)
+    place.joinpath("reboot-required").unlink()
+    place.joinpath(".reboot-required.draft").mkdir()
+    desk.later(SOON)
+    (trouble,) = desk.publisher.trouble
+    assert trouble.startswith("reboot-required: /run/reboot-required cannot be written")
+
+
+# --- mistakes and recalls -----------------------------------------------------------------------
+
+
+def test_mistake_on_the_board_is_a_trouble_until_it_is_corrected(desk: FleetDesk) -> None:
+    desk.arms()
+    desk.more = {"mistakes": ("colour: no such setting",)}
+    desk.later(20)
+    assert list(desk.publisher.trouble) == ["rollout board: colour: no such setting"]
+    desk.more = {}
+    desk.later(SOON)
+    assert not desk.publisher.trouble
+
+
+def test_recall_is_passed_to_the_trial_or_reported_as_impossible(desk: FleetDesk) -> None:
+    desk.more = {"recall": Recall(fingerprint=CLAIM.fingerprint, part="kernel 2")}
+    desk.decision = Decision(trial=replace(BLESSED, previous=None))
+    desk.later(20)
+    (trouble,) = desk.publisher.trouble
+    assert trouble.startswith("recall: kernel 2 is recalled, but this node cannot go back")
+    assert desk.recalls == []
+    desk.decision = Decision(trial=BLESSED)
+    desk.later(2 * DAY)
+    assert desk.recalls[0] == (CLAIM.fingerprint, "the rollout board says «recall: kernel 2»")
+    assert not desk.publisher.trouble
+
+
+@pytest.mark.parametrize(("turn", "is_raised"), [(GO.permission, True), (NO.permission, False)])
+def test_recalled_node_raises_the_flag_only_in_its_turn(
+    desk: FleetDesk, turn: Permission, *, is_raised: bool
+) -> None:
+    desk.remembers(Membership(seen=True))
+    desk.decision, desk.more = Decision(trial=RECALLED), {"return_turn": turn}
+    desk.later(20)
+    assert desk.host.exists(reboot_flag.FLAG) is is_raised
+
+
+def test_node_that_goes_alone_needs_no_reservation(desk: FleetDesk) -> None:
+    desk.arms()
+    desk.more = {"must_reserve": True}
+    desk.later(20)
+    before = desk.fleet.asked
+    desk.decision = Decision(trial=replace(trials.WAITING, alone=CLAIM.fingerprint))
+    assert before is not None
+    assert before.must_reserve
+    assert desk.fleet.asked == replace(before, must_reserve=False)

@@ -1,0 +1,144 @@
+"""What `trialboot fleet` says where no whole screen of tests/unit/screens shows it."""
+
+from dataclasses import replace
+from itertools import takewhile
+from typing import Any
+
+import pytest
+
+from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, at, says
+from tests.unit.report.test_state import NEW, state, trial
+from trialboot.core.gate.board import Asked, Candidate, Entry, Permission
+from trialboot.core.words import Answer, Phase, Said
+from trialboot.features.fleet.board_reports import shown_part
+from trialboot.features.fleet.screen import fleet_screen
+from trialboot.report.layout import Style, render
+
+FIRST = "worker-1 tries it first"
+BOTH = Candidate(parts=(KERNEL, FIRMWARE), like="ice")
+ASKED = Asked(
+    at=at(7),
+    permission=Permission(answer=Answer.WAIT, why=FIRST),
+    fingerprint=NEW.boot_set.fingerprint,
+    candidate=BOTH,
+)
+NOT_KNOWN = "NOT KNOWN: the board has not been read since this boot or this change"
+
+
+def lines(phase: Phase = Phase.ARMED, **view: Any) -> list[str]:
+    return render(fleet_screen(state(trial(phase, candidate=NEW), **view), "4 minutes"), Style())
+
+
+def reports(screen: list[str]) -> list[str]:
+    """Return the rows of the table of reports."""
+    start = next(number for number, line in enumerate(screen) if line.startswith("  NODE"))
+    return [*takewhile(bool, screen[start + 1 :])]
+
+
+def waiting(*entries: Entry, why: str = FIRST) -> list[str]:
+    asked = replace(ASKED, entries=entries, permission=Permission(answer=Answer.WAIT, why=why))
+    return lines(asked=asked, is_member=True, no_permission=why)
+
+
+def test_a_node_that_does_not_know_its_kind_is_of_no_other_one() -> None:
+    entries = (says("a", Said.SOUND, like=""), says("b", Said.SOUND, like="mlx5"))
+    asked = replace(ASKED, candidate=replace(BOTH, parts=(KERNEL,)), entries=entries)
+    known = lines(asked=asked, is_member=True, no_permission=FIRST)
+    assert [line.endswith("another kind of node") for line in reports(known)] == [False, True]
+    unknown = replace(asked, candidate=Candidate(parts=(KERNEL,), like=""))
+    assert "another kind" not in "".join(lines(asked=unknown, is_member=True, no_permission=FIRST))
+
+
+def test_a_large_fleet_has_the_worst_first_and_a_count_of_the_rest() -> None:
+    proofs = [says(f"w-{number}", Said.SOUND) for number in range(300)]
+    found = reports(waiting(*proofs, says("bad", Said.WORSE)))
+    assert found[0].split()[:2] == ["bad", "failed"]
+    assert found[10:] == ["  … and 291 proven"]
+
+
+@pytest.mark.parametrize(
+    ("view", "said"),
+    [
+        ({}, "NO BOARD: this node tries its changes without the others"),
+        ({"mode": "observe"}, "NO BOARD: this node tries no change in observe mode"),
+        ({"is_member": True}, NOT_KNOWN),
+        # The last answer was about what was armed before.
+        ({"is_member": True, "asked": replace(ASKED, fingerprint="f" * 64)}, NOT_KNOWN),
+    ],
+)
+def test_without_an_answer_nothing_is_made_up(view: Any, said: str) -> None:
+    assert lines(**view)[0] == said
+
+
+def test_an_older_state_file_has_no_answer() -> None:
+    made = state(trial(Phase.STEADY))
+    del made["fleet"]
+    assert fleet_screen(made, "")[0].state == "NO BOARD"
+
+
+def test_at_rest_the_last_candidate_is_told() -> None:
+    permission = Permission(answer=Answer.GO, why="no change waits here")
+    asked = replace(
+        ASKED, permission=permission, fingerprint=None, entries=(says("b", Said.SOUND),)
+    )
+    assert lines(Phase.STEADY, asked=asked, is_member=True) == [
+        "IDLE: no change waits for its turn here",
+        "",
+        "  tried last  kernel 2, firmware ice",
+        "  asked       4 minutes ago",
+        "",
+        "  NODE  REPORT  SINCE",
+        "  b     proven  01-01 00:00Z  only kernel 2",
+    ]
+    asked = replace(asked, candidate=None, entries=())
+    assert lines(Phase.STEADY, asked=asked, is_member=True)[2:] == ["  asked  4 minutes ago"]
+
+
+def test_node_that_waits_to_go_back_says_for_whom() -> None:
+    asked = replace(ASKED, return_turn=Permission(answer=Answer.WAIT, why="a goes first"))
+    found = lines(Phase.RECOVERED, asked=asked, is_member=True)
+    assert found[0] == "WAITING: this node needs a reboot, but a goes first"
+
+
+@pytest.mark.parametrize(
+    ("part", "shown"),
+    [
+        ("kernel 5.15.0-72-generic #79-Ubuntu SMP Wed Apr 19", "kernel 5.15.0-72-generic"),
+        ("firmware bnx2x/e2.fw 505c6d608bf4", "firmware bnx2x/e2.fw"),
+        ("initrd 6.1.0-56-amd64 505c6d608bf4", "initrd 6.1.0-56-amd64"),
+        ("module nvidia 535.86", "module nvidia 535.86"),
+        ("no argument quiet", "no argument quiet"),
+        ("firmware x13 505c6d608bf4", "13 changes of kind firmware"),
+    ],
+)
+def test_a_part_is_told_without_its_digest(part: str, shown: str) -> None:
+    assert shown_part(part) == shown
+
+
+def test_a_node_that_goes_alone_is_told_by_whose_word() -> None:
+    reboot = lines(asked=ASKED, is_member=True)[0]
+    assert reboot == f"CLEARED: by the operator's decision, although {FIRST}"
+
+
+def test_a_fleet_that_was_not_reached_is_not_silent() -> None:
+    away = replace(ASKED, permission=Permission(answer=Answer.AWAY, why="no route to host"))
+    said = lines(asked=away, is_member=True, no_permission="no route to host")
+    assert said[0] == "NO ANSWER: no route to host"
+    assert "reported" not in "".join(said)
+
+
+def test_silent_node_and_mistakes_on_the_board_are_named() -> None:
+    entries = tuple(
+        replace(says(node, Said.SOUND, minute), soaking=True)
+        for node, minute in (("a", 0), ("b", 6))
+    )
+    asked = replace(ASKED, entries=entries, soak=120.0, mistakes=("colour: no such setting",))
+    found = lines(asked=asked, is_member=True, no_permission=FIRST)
+    assert [line.split()[:2] for line in reports(found)] == [["a", "silent"], ["b", "soaking"]]
+    assert "  mistake  on the board, colour: no such setting" in found
+
+
+def test_node_that_must_reserve_its_turn_says_how() -> None:
+    go = Permission(answer=Answer.GO, why="this node tries it first")
+    found = lines(asked=replace(ASKED, permission=go, must_reserve=True), is_member=True)
+    assert found[-1] == "Reserve the turn before the reboot: trialboot may-reboot"

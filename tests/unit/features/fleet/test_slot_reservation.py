@@ -1,0 +1,119 @@
+"""With a FleetLock server, a reboot that missed the change is not requested again in vain."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+
+from tests.fakes.folder import NOON, folder_host, write
+from tests.fakes.lockserver import LockServer
+from tests.unit.core.trial.test_reboot import OUTLOOK
+from tests.unit.features.fleet.rules.nodes import BLESSED, WAITING
+from tests.unit.features.fleet.rules.samples import NEW, at
+from trialboot.core.facts import BootId
+from trialboot.core.gate.armed import IN_VAIN
+from trialboot.core.gate.board import Asked
+from trialboot.core.trial.values import Decision, Moment
+from trialboot.core.words import Answer
+from trialboot.features.fleet import ask_worker, poll_worker
+from trialboot.features.fleet.stored_state import read_answer
+from trialboot.host.door import Host
+from trialboot.writers import store
+from trialboot.writers.store import REBOOT_INTENT
+
+NO_ANSWER = b"HTTP/1.0 502 Bad Gateway\r\n\r\n"
+
+
+class Node:
+    """A node whose candidate was armed in an earlier boot, and its server."""
+
+    def __init__(self, root: Path, lock: LockServer) -> None:
+        self.root, self.lock, self.minute = root, lock, 0
+        config = f'mode = "armed"\n[node]\nenabled = false\n[fleet]\nlock = "{lock.url}"\n'
+        write(root, "/etc/trialboot/trialboot.toml", config)
+        write(root, "/etc/machine-id", f"{'5' * 32}\n")
+        write(root, "/proc/uptime", "5000.00 9.00\n")
+        store.save(self.host, store.OUTLOOK, replace(OUTLOOK, parts=NEW.parts, like=NEW.like))
+        self.boot("first")
+
+    @property
+    def host(self) -> Host:
+        now, jobs = NOON + timedelta(minutes=self.minute), "  412 reboot.target start waiting\n"
+        return folder_host(self.root, now=lambda: now, run=lambda *_, **__: jobs)
+
+    @property
+    def slots(self) -> set[str]:
+        return self.lock.holders["default"]
+
+    def boot(self, name: str) -> None:
+        write(self.root, "/proc/sys/kernel/random/boot_id", f"{name}\n")
+        story = (Moment(at=at(0), boot=WAITING.boot, text="armed"),)
+        trial = replace(WAITING, boot=BootId(name), story=story, judged=BLESSED.judged)
+        store.save_decision(self.host, Decision(trial=trial))
+
+    def poll(self) -> Asked:
+        poll_worker.work(self.host)
+        asked = read_answer(self.host)
+        assert asked is not None
+        return asked
+
+    def may_reboot(self) -> Asked:
+        store.save(self.host, REBOOT_INTENT, self.host.moment())
+        return self.poll()
+
+    def shut_down(self) -> Answer:
+        ask_worker.work(self.host)
+        asked = store.load(self.host, store.PERMISSION, Asked)
+        assert isinstance(asked, Asked)
+        return asked.permission.answer
+
+
+@pytest.fixture
+def node(tmp_path: Path) -> Iterator[Node]:
+    with LockServer() as lock:
+        yield Node(tmp_path, lock)
+
+
+def test_poll_takes_no_slot_and_demands_a_reservation(node: Node) -> None:
+    asked = node.poll()
+    assert (asked.permission.is_given, asked.must_reserve, asked.reserved_at) == (True, True, "")
+    assert node.slots == set()
+
+
+def test_answer_is_no_until_a_slot_is_free(node: Node) -> None:
+    node.slots.add("a node that has failed")
+    assert "gives no slot" in node.may_reboot().permission.why
+    node.slots.clear()
+    assert node.may_reboot().reserved_at == node.host.moment()
+    assert node.shut_down() is Answer.GO
+
+
+def test_shutdown_relies_on_the_slot_if_the_server_went_down_with_this_node(node: Node) -> None:
+    node.may_reboot()
+    node.lock.instead = NO_ANSWER
+    assert node.shut_down() is Answer.GO
+    node.minute = 60
+    assert node.shut_down() is Answer.AWAY
+
+
+def test_unused_slot_is_given_back_after_an_hour(node: Node) -> None:
+    node.may_reboot()
+    node.minute = 59
+    assert node.poll().reserved_at
+    assert len(node.slots) == 1
+    node.minute = 60
+    assert not node.poll().reserved_at
+    assert node.slots == set()
+
+
+def test_two_reboots_in_vain_with_a_slot_end_the_requests(node: Node) -> None:
+    for boot in ("second", "third"):
+        assert node.may_reboot().permission.is_given
+        assert node.shut_down() is Answer.GO
+        node.boot(boot)
+        node.minute += 30
+    assert node.may_reboot().permission.why == IN_VAIN
+    assert node.slots == set()
+    assert node.shut_down() is Answer.WAIT

@@ -1,0 +1,161 @@
+"""The fleet's workers against an API server: a soak under load, and a reserved turn."""
+
+from dataclasses import replace
+from datetime import timedelta
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.fakes import kubelet
+from tests.fakes.apiserver import ApiServer
+from tests.fakes.folder import NOON, folder_host, write
+from tests.fakes.pki import PKI
+from tests.unit.core.trial.test_reboot import OUTLOOK
+from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, WAITING
+from tests.unit.features.fleet.rules.samples import NEW
+from trialboot.cluster.view import parse_pods
+from trialboot.core.gate.board import Asked, Entry, Membership
+from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.verify.cluster_promises import Resource
+from trialboot.core.verify.contract import Contract
+from trialboot.core.words import Answer, Said
+from trialboot.features.fleet import ask_worker, poll_worker
+from trialboot.features.fleet.rules.messages import parse_board
+from trialboot.features.fleet.stored_state import read_answer, read_reservation
+from trialboot.host.door import Host
+from trialboot.writers import store
+from trialboot.writers.store import REBOOT_INTENT
+
+GPU = "nvidia.com/gpu"
+NO_NETWORK: dict[str, Any] = dict.fromkeys(
+    ("roles", "pods", "pod_roles", "links", "routes", "remote_routes", "rules"), ()
+)
+
+
+class Node:
+    """A member of the fleet, whose clock and that of its API server the test sets."""
+
+    def __init__(self, root: Path, keys: PKI, server: ApiServer) -> None:
+        self.server, self.root = server, root
+        server.add_board()
+        server.cluster.report_boot("node-a", BLESSED.boot)
+        kubelet.install(root, keys, server.url)
+        write(root, "/proc/sys/kernel/random/boot_id", f"{BLESSED.boot}\n")
+        write(root, "/proc/uptime", "5000.00 9.00\n")
+        write(root, "/etc/trialboot/trialboot.toml", 'mode = "armed"\n')
+        store.save(self.at(0), store.OUTLOOK, replace(OUTLOOK, parts=NEW.parts, like=NEW.like))
+
+    def at(self, minute: int) -> Host:
+        now = NOON + timedelta(minutes=minute)
+        self.server.date = now.strftime("%a, %d %b %Y %H:%M:%S GMT")
+        jobs = "  412 reboot.target start waiting\n"
+        return folder_host(self.root, now=lambda: now, run=lambda *_, **__: jobs)
+
+    def has(self, trial: Trial, membership: Membership) -> None:
+        store.save_decision(self.at(0), Decision(trial=trial))
+        store.save(self.at(0), store.MEMBERSHIP, membership)
+
+    def poll(self, minute: int) -> Entry | None:
+        poll_worker.work(self.at(minute))
+        return parse_board(self.server.board, "").entry_of("node-a")
+
+    def shut_down_without_api_server(self, minute: int) -> Answer:
+        self.server.refuse_connections()
+        ask_worker.work(self.at(minute))
+        asked = store.load(self.at(minute), store.PERMISSION, Asked)
+        assert isinstance(asked, Asked)
+        return asked.permission.answer
+
+
+@pytest.fixture
+def soaking(tmp_path: Path, keys: PKI, server: ApiServer) -> Node:
+    node = Node(tmp_path / "root", keys, server)
+    node.has(BLESSED, Membership(seen=True, claim=CLAIM, has_policies=True))
+    return node
+
+
+@pytest.fixture
+def control_plane(tmp_path: Path, keys: PKI, server: ApiServer) -> Node:
+    node = Node(tmp_path / "root", keys, server)
+    node.has(WAITING, Membership(seen=True))
+    server.nodes["node-a"]["metadata"]["labels"] = {"node-role.kubernetes.io/control-plane": ""}
+    return node
+
+
+def why_unconfirmed(entry: Entry | None) -> str | None:
+    assert entry is not None
+    return entry.why if entry.soaking else None
+
+
+def test_soak_begins_when_the_cordon_is_lifted(soaking: Node) -> None:
+    soaking.server.cordon_as("kured")
+    assert why_unconfirmed(soaking.poll(0)) == "it is cordoned, and so gets no load"
+    soaking.server.uncordon_as("kured")
+    assert [why_unconfirmed(soaking.poll(minute)) for minute in (40, 69, 70)] == ["", "", None]
+
+
+def test_lost_gpu_holds_the_soak_although_the_contract_has_forgotten_it(soaking: Node) -> None:
+    contract = Contract(format=1, learned_at=CLAIM.at, boot="", kernel="", **NO_NETWORK)
+    with_gpu = replace(contract, resources=(Resource(name=GPU, amount=1),))
+    store.save(soaking.at(0), store.CONTRACTS, (with_gpu,))
+    soaking.poll(0)
+    store.save(soaking.at(0), store.CONTRACTS, (contract,))
+    assert why_unconfirmed(soaking.poll(30)) == f"0 of {GPU} are allocatable, 1 before"
+    write(soaking.root, "/etc/trialboot/contract.toml", f'ignore = ["resource: {GPU}"]\n')
+    assert why_unconfirmed(soaking.poll(31)) is None
+
+
+def test_pod_is_parsed_with_its_application_its_volumes_and_its_start() -> None:
+    metadata = {
+        "namespace": "ns",
+        "name": "db-5d8f-x7k2p",
+        "labels": {"pod-template-hash": "5d8f"},
+        "ownerReferences": [{"kind": "ReplicaSet", "name": "db-5d8f"}],
+    }
+    items = [
+        {
+            "metadata": metadata,
+            "spec": {"volumes": [{"name": "data", source: {}}]},
+            "status": {"startTime": "2026-01-01T12:00:00Z"},
+        }
+        for source in ("persistentVolumeClaim", "configMap")
+    ]
+    claim, config = parse_pods({"items": items}, "node-a")
+    assert (claim.application, claim.bound_at) == ("ns/db", "2026-01-01T12:00:00Z")
+    assert (claim.has_volumes, config.has_volumes) == (True, False)
+
+
+def reserve(node: Node, minute: int) -> Entry | None:
+    """Poll as `may-reboot` asks for it."""
+    store.save(node.at(minute), REBOOT_INTENT, node.at(minute).moment())
+    return node.poll(minute)
+
+
+def test_control_plane_takes_no_turn_until_may_reboot_asks(control_plane: Node) -> None:
+    assert control_plane.poll(0) is None
+    asked = read_answer(control_plane.at(0))
+    assert asked is not None
+    assert asked.must_reserve
+    assert control_plane.shut_down_without_api_server(1) is Answer.AWAY
+    reservation = read_reservation(control_plane.at(1), WAITING)
+    assert reservation is not None
+    assert reservation.unanswered == 1
+
+
+@pytest.mark.parametrize(("minute", "answer"), [(59, Answer.GO), (60, Answer.AWAY)])
+def test_shutdown_without_an_answer_relies_on_the_reservation(
+    control_plane: Node, minute: int, answer: Answer
+) -> None:
+    entry = reserve(control_plane, 0)
+    assert entry is not None
+    assert entry.said is Said.TRYING
+    assert control_plane.poll(10) == entry
+    assert control_plane.shut_down_without_api_server(minute) is answer
+
+
+def test_closed_gate_ends_a_reservation(control_plane: Node) -> None:
+    reserve(control_plane, 0)
+    control_plane.server.change_board({"gate": "closed"})
+    assert control_plane.poll(10) is None
+    assert control_plane.shut_down_without_api_server(11) is Answer.AWAY

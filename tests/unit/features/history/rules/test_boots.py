@@ -1,0 +1,275 @@
+"""What is remembered of each boot: whole stories, played by the machine that decides."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.trial.incident import (
+    BACK_BOOT,
+    BAD_BOOT,
+    GOOD_BOOT,
+    OUTLOOK,
+    TRIAL,
+    Node,
+    incident,
+    worse,
+)
+from tests.unit.core.trial.test_machine import GOOD, NEW, SOUND, UNSURE, WORSE
+from trialboot.core.facts import BootId, Unknown
+from trialboot.core.trial.events import Booted, Event, KeepFailed, Seen
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.values import (
+    NO_BOOT,
+    Choice,
+    Condemned,
+    Drilled,
+    Failure,
+    Moment,
+    Policy,
+    Trial,
+)
+from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
+from trialboot.core.words import Outcome, Phase
+from trialboot.features.history.rules.boots import (
+    MAX_BOOTS,
+    MAX_CHANGES,
+    MAX_VERDICTS,
+    End,
+    PastBoot,
+    RunningBoot,
+    merged,
+    remember,
+)
+
+A, B, C, D = map(BootId, ("boot-a", "boot-b", "boot-c", "boot-d"))
+
+
+def at(minute: int) -> str:
+    return f"2026-01-01T00:{minute:02}:00Z"
+
+
+def played(*steps: Choice | Verdict | Policy | Event) -> Node:
+    """Play a node, a minute a step: boot sets are booted, verdicts given, and events told."""
+    node, boots = Node(), iter((A, B, C, D))
+    for minute, now in enumerate(steps, 1):
+        match now:
+            case Choice():
+                node.start(next(boots), now, at(minute))
+            case Verdict():
+                node.judge(now, at(minute), 100.0 if node.boot == A else None)
+            case Policy():
+                node.policy = now
+            case _:
+                node.tell(replace(now, at=at(minute)))
+    return node
+
+
+ARMED = (GOOD, SOUND, Seen(at="", wanted=NEW))
+ON_TRIAL = (*ARMED, NEW)
+BLESSED, FAILED = (*ON_TRIAL, SOUND), (*ON_TRIAL, WORSE)
+RECOVERED, STRANDED = (*FAILED, GOOD, SOUND), (*FAILED, GOOD, WORSE)
+NEVER_CAME_UP = (*ARMED, GOOD, SOUND)
+NO_ROOM = KeepFailed(at="", boot=B, why="no room")
+STORIES = {
+    "a boot without a verdict is not told": ((GOOD,), ""),
+    "the next boot is armed": (ARMED, "a sound"),
+    "a trial is told from its start": (ON_TRIAL, "a sound, b on trial"),
+    "a sound candidate is blessed": (BLESSED, "a sound, b blessed"),
+    "what comes later does not change how a trial ended": (
+        (*BLESSED, WORSE),
+        "a sound, b blessed",
+    ),
+    "a sound candidate has no room": ((*BLESSED, NO_ROOM), "a sound, b not kept"),
+    "a verdict is unsure": ((*ON_TRIAL, UNSURE), "a sound, b unsure"),
+    "a candidate is worse": (FAILED, "a sound, b condemned"),
+    "the known-good is proven after a rollback": (
+        (*RECOVERED, WORSE),
+        "a sound, b condemned, c recovered",
+    ),
+    "the boot after a recovery is an ordinary one": (
+        (*RECOVERED, GOOD, SOUND),
+        "a sound, b condemned, c recovered, d sound",
+    ),
+    "the known-good is not proven yet": (
+        (*FAILED, GOOD, UNSURE),
+        "a sound, b condemned, c unsure",
+    ),
+    "the known-good fails too": (STRANDED, "a sound, b condemned, c stranded"),
+    "somebody repairs a stranded node": ((*STRANDED, SOUND), "a sound, b condemned, c recovered"),
+    "a candidate never comes up": (NEVER_CAME_UP, "a sound, - condemned, b recovered"),
+    "a candidate goes down before it is proven": ((*ON_TRIAL, GOOD), "a sound, b condemned"),
+    "a candidate is booted once more": ((*ON_TRIAL, NEW), "a sound, b cut short, c on trial"),
+    "observe mode ends a trial": (
+        (*ON_TRIAL, Policy(armed=False), ARMED[-1]),
+        "a sound, b cut short",
+    ),
+}
+
+
+def ends(node: Node) -> str:
+    return ", ".join(f"{past.boot[-1:] or '-'} {past.end}" for past in node.history)
+
+
+@pytest.mark.parametrize(("steps", "expected"), STORIES.values(), ids=STORIES)
+def test_each_boot_has_its_end(steps: tuple[Event, ...], expected: str) -> None:
+    assert ends(played(*steps)) == expected
+
+
+def test_a_boot_after_a_trial_of_which_nothing_is_known_has_its_own_end() -> None:
+    node = played(*ON_TRIAL)
+    node.boot, node.started = C, at(6)
+    node.tell(Booted(at=at(6), boot=C, running=Unknown("no permission"), once_pending=False))
+    node.judge(SOUND, at(7))
+    assert ends(node) == "a sound, b on trial, c sound"
+
+
+def test_the_incident_is_remembered_with_all_that_explains_it() -> None:
+    before, trial, after = incident().history
+    assert [past.boot for past in (before, trial, after)] == [GOOD_BOOT, BAD_BOOT, BACK_BOOT]
+    assert (trial.trial, trial.seconds, trial.release[:1]) == (True, 111.7, "7")
+    assert trial.known_good == before.release == after.release
+    assert trial.summary == OUTLOOK.sentence
+    assert trial.changes == OUTLOOK.changes
+    told = worse()
+    (judged,) = trial.verdicts
+    assert judged.verdict.reasons == told.reasons
+    assert judged.verdict.evidence == told.evidence
+    assert [check.name for check in judged.verdict.checks] == [
+        check.name for check in told.checks if check.answer is CheckAnswer.FAIL
+    ]
+    assert [moment.text.partition(":")[0] for moment in trial.story] == [
+        "armed",
+        "trial",
+        "failed",
+    ]
+    assert [moment.boot for moment in after.story] == [BACK_BOOT, BACK_BOOT]
+    assert after.seconds == 73.0
+
+
+def test_a_history_that_begins_late_has_what_the_record_of_the_trial_knows() -> None:
+    node = Node()
+    node.trial, node.boot, node.outlook = TRIAL, TRIAL.boot, OUTLOOK
+    node.remember("2026-12-21T05:00:00Z")
+    trial, after = node.history
+    assert (trial.boot, trial.end, after.end) == (BAD_BOOT, End.CONDEMNED, End.RECOVERED)
+    assert trial.verdicts[0].verdict.reasons == TRIAL.condemned[0].reasons
+    assert trial.at == "2026-12-21T03:57:13Z"
+    assert trial.changes == OUTLOOK.changes
+
+
+def test_a_failure_that_the_story_has_forgotten_is_told_in_short() -> None:
+    node = Node()
+    node.trial = replace(TRIAL, story=())
+    node.remember("2026-12-21T05:00:00Z")
+    failed, _ = node.history
+    assert (failed.boot, failed.at) == (NO_BOOT, TRIAL.condemned[0].at)
+    assert (failed.story, failed.known_good, failed.summary) == ((), "", "")
+
+
+def test_a_boot_that_the_operator_gives_up_is_condemned_without_a_trial() -> None:
+    node = played(*ARMED)
+    failed = Condemned(
+        fingerprint=GOOD.boot_set.fingerprint, release="6.1-good", why="by hand", at=at(5)
+    )
+    node.trial = replace(node.trial, phase=Phase.CONDEMNED, condemned=(failed,), known_good=None)
+    node.remember(at(5))
+    (past,) = node.history
+    assert (past.end, past.why, past.trial) == (End.CONDEMNED, "by hand", False)
+
+
+def test_only_the_last_boots_are_kept_and_a_dropped_failure_stays_dropped() -> None:
+    node = played(*NEVER_CAME_UP)
+    for number in range(MAX_BOOTS):
+        node.start(BootId(f"later-{number}"), GOOD, f"2026-02-01T00:{number:02}:00Z")
+        node.judge(SOUND, f"2026-02-01T00:{number:02}:30Z")
+    assert len(node.history) == MAX_BOOTS
+    assert {past.end for past in node.history} == {End.SOUND}
+
+
+def test_verdicts_are_kept_when_the_outcome_changes_and_the_fuller_one_of_equals() -> None:
+    node = played(*ARMED)
+    full = Verdict(outcome=Outcome.WORSE, reasons=("a", "b"))
+    for verdict in (WORSE, full, WORSE, SOUND):
+        node.judge(verdict, at(5))
+    outcomes = [judged.verdict.outcome for judged in node.history[0].verdicts]
+    assert outcomes == [Outcome.SOUND, Outcome.WORSE, Outcome.SOUND]
+    assert node.history[0].verdicts[1].verdict == full
+    for _ in range(MAX_VERDICTS):
+        node.judge(UNSURE, at(6))
+        node.judge(WORSE, at(7))
+    kept = node.history[0].verdicts
+    assert len(kept) == MAX_VERDICTS
+    assert (kept[0].at, kept[-1].at) == (at(2), at(7))
+
+
+def test_of_a_check_only_the_reasons_are_kept() -> None:
+    node = played(*ARMED)
+    check = Check(name="links", answer=CheckAnswer.FAIL, reasons=("r",), notes=("n",), state="s")
+    node.judge(Verdict(outcome=Outcome.WORSE, reasons=("r",), checks=(check,)), at(5))
+    (kept,) = node.history[0].verdicts[-1].verdict.checks
+    assert kept == Check(name="links", answer=CheckAnswer.FAIL, reasons=("r",))
+
+
+@pytest.mark.parametrize(
+    "outlook",
+    [
+        None,
+        replace(OUTLOOK, wanted=Unknown("no permission")),
+        replace(OUTLOOK, wanted=GOOD),
+        replace(OUTLOOK, wanted=NEW, changes=Unknown("no permission")),
+    ],
+    ids=["nobody looked", "not known", "another one", "changes not known"],
+)
+def test_changes_are_only_those_of_the_candidate(outlook: Outlook | None) -> None:
+    node = played(*ON_TRIAL)
+    node.outlook = outlook
+    node.remember(at(5))
+    assert node.history[-1].changes == ()
+
+
+def test_many_changes_are_counted() -> None:
+    node = played(*ON_TRIAL)
+    assert isinstance(OUTLOOK.changes, tuple)
+    node.outlook = replace(OUTLOOK, wanted=NEW, changes=OUTLOOK.changes[:1] * (MAX_CHANGES + 3))
+    node.remember(at(5))
+    assert (len(node.history[-1].changes), node.history[-1].more_changes) == (MAX_CHANGES, 3)
+
+
+NOW = RunningBoot(
+    at=at(3), started=at(1), release="6.1-good", seconds=1.0, version="1", outlook=None
+)
+
+
+def test_an_entry_without_a_verdict_keeps_its_end() -> None:
+    past = PastBoot(boot=A, at=at(1), release="6.1-good", end=End.SOUND)
+    trial = Trial(boot=A, running=GOOD, story=(Moment(at=at(2), boot=A, text="seen"),))
+    (kept,) = remember((past,), trial, NOW)
+    assert (kept.end, kept.seconds, kept.story) == (End.SOUND, None, trial.story)
+
+
+def test_the_boot_after_a_drill_tells_how_it_has_ended() -> None:
+    drilled = Drilled(failure=Failure.PANIC, at=at(2), boot=A, survived=True, text="it survives")
+    trial = Trial(boot=A, running=GOOD, judged=SOUND, drilled=drilled)
+    history = remember((), trial, NOW)
+    history = remember(history, replace(trial, boot=B), NOW)
+    assert [past.drill for past in history] == ["it survives", ""]
+    later = replace(drilled, boot=B, text="it does not")
+    history = remember(history, replace(trial, boot=B, drilled=later), NOW)
+    assert [past.drill for past in history] == ["it survives", "it does not"]
+
+
+def test_restored_history_is_followed_by_the_boots_that_it_lacks() -> None:
+    sound = PastBoot(boot=A, at=at(1), release="6.1", end=End.SOUND)
+    failed = replace(sound, boot=B, end=End.CONDEMNED, fingerprint="f", condemned_at=at(2))
+    never_up = replace(failed, boot=NO_BOOT, condemned_at=at(3))
+    older = (replace(sound, end=End.BLESSED), failed, never_up)
+    new = (replace(never_up, condemned_at=at(4)), replace(sound, boot=C))
+    assert merged(older, (sound, replace(failed, boot=NO_BOOT), *new)) == (*older, *new)
+
+
+def test_merged_history_keeps_its_newest_boots() -> None:
+    boots = tuple(
+        PastBoot(boot=BootId(f"boot-{number}"), at=at(0), release="6.1", end=End.SOUND)
+        for number in range(MAX_BOOTS + 1)
+    )
+    assert merged(boots[:-1], boots[-1:]) == boots[1:]

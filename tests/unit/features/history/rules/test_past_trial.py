@@ -1,0 +1,128 @@
+"""Which boots belong to a trial, and the sentence on it."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.trial.incident import incident
+from tests.unit.features.history.rules.test_boots import STORIES, played
+from trialboot.core.facts import BootId
+from trialboot.core.trial.events import Judgement
+from trialboot.core.verify.verdict import Verdict
+from trialboot.core.words import Outcome
+from trialboot.features.history.rules.boots import End, PastBoot
+from trialboot.features.history.rules.past_trial import (
+    PastTrial,
+    headline,
+    last_trial,
+    reason_of,
+    trial_at,
+)
+
+
+def past(end: End, name: str = "a", **other: object) -> PastBoot:
+    made = PastBoot(boot=BootId(name), at="2026-01-01T00:00:00Z", release=f"6.1-{name}", end=end)
+    return replace(made, **other)
+
+
+def failed(name: str = "b", **other: object) -> PastBoot:
+    return past(End.CONDEMNED, name, **{"trial": True, "condemned_at": "x", **other})
+
+
+WENT_BACK = (
+    "The trial of 6.1-new on n failed, and the node went back by itself to 6.1-good, "
+    "which has passed its checks."
+)
+GOES_BACK = "The trial of 6.1-new on n failed, and the node goes back to 6.1-good."
+SENTENCES = {
+    "a trial is told from its start": "6.1-new is on trial on n, and has no verdict yet.",
+    "a sound candidate is blessed": (
+        "6.1-new was tried on n, proved itself and became the known-good."
+    ),
+    "a sound candidate has no room": (
+        "6.1-new proved itself on n, but could not be kept as the known-good."
+    ),
+    "observe mode ends a trial": "The trial of 6.1-new on n was cut short, without a decision.",
+    "a verdict is unsure": "It is not known if 6.1-new keeps the network of n.",
+    "a candidate is worse": GOES_BACK,
+    "the known-good is proven after a rollback": WENT_BACK,
+    "the known-good is not proven yet": GOES_BACK.replace("goes", "went"),
+    "the known-good fails too": (
+        "The trial of 6.1-new on n decided nothing: 6.1-good had the same fault; "
+        "the node needs a human."
+    ),
+    "a candidate never comes up": WENT_BACK,
+    "the next boot is armed": "The network of n is as it should be on 6.1-good; no trial was on.",
+}
+
+
+@pytest.mark.parametrize(("story", "sentence"), SENTENCES.items(), ids=SENTENCES)
+def test_one_sentence_says_what_happened(story: str, sentence: str) -> None:
+    steps, _ = STORIES[story]
+    history = played(*steps).history
+    assert headline(trial_at(history, last_trial(history)), "n") == sentence
+
+
+@pytest.mark.parametrize(
+    ("boot", "sentence"),
+    [
+        (past(End.WORSE), "The network of n is worse on 6.1-a; no trial was on."),
+        (past(End.RECOVERED), "6.1-a proved the network of n after a rollback."),
+        (past(End.STRANDED), "n needs a human: 6.1-a runs, and no proven boot set is left."),
+        (
+            failed(boot="", release="6.1-b"),
+            "The trial of 6.1-b on n failed, and the node went back to the known-good.",
+        ),
+        (
+            failed(trial=False),
+            "6.1-b was given up on n, and the node goes back to the known-good.",
+        ),
+    ],
+    ids=lambda part: str(part.end) if isinstance(part, PastBoot) else "",
+)
+def test_a_boot_alone_has_its_sentence(boot: PastBoot, sentence: str) -> None:
+    assert headline(trial_at((boot,), 0), "n") == sentence
+
+
+def test_the_last_trial_that_failed_comes_first_then_the_last_trial_then_the_last_boot() -> None:
+    sound, blessed = past(End.SOUND), past(End.BLESSED, trial=True)
+    assert last_trial((sound, failed(), blessed, sound)) == 1
+    assert last_trial((sound, blessed, sound)) == 1
+    assert last_trial((sound, sound)) == 1
+
+
+def test_a_rollback_belongs_to_the_trial_that_failed() -> None:
+    history = incident().history
+    told = trial_at(history, 1)
+    assert told == trial_at(history, 2)
+    assert told.boots == history
+    assert [moment.text.partition(" ")[0] for moment in told.story] == [
+        "armed:",
+        "trial:",
+        "failed:",
+        "back",
+        "recovered:",
+    ]
+
+
+def test_the_boots_after_a_failure_end_with_the_first_that_decides_or_with_the_next_trial() -> (
+    None
+):
+    unsure, lost, back = past(End.UNSURE), past(End.STRANDED), past(End.RECOVERED)
+    first = failed()
+    assert trial_at((first, unsure, lost, back, back), 0).after == (unsure, lost, back)
+    assert trial_at((first, unsure, failed()), 0).after == (unsure,)
+    assert trial_at((past(End.BLESSED, trial=True), back), 0) == PastTrial(
+        boot=past(End.BLESSED, trial=True)
+    )
+
+
+def test_the_reason_is_what_was_wrong_else_what_was_sound() -> None:
+    sound, worse = (
+        Judgement(boot=BootId("a"), at="", verdict=Verdict(outcome=outcome, reasons=reasons))
+        for outcome, reasons in ((Outcome.SOUND, ("all passed",)), (Outcome.WORSE, ("a", "b")))
+    )
+    assert reason_of(past(End.SOUND)) == ""
+    assert reason_of(past(End.SOUND, verdicts=(sound,))) == "all passed"
+    assert reason_of(past(End.SOUND, verdicts=(worse, sound))) == "a (and 1 more)"
+    assert reason_of(past(End.CONDEMNED, why="by hand", verdicts=(sound,))) == "by hand"

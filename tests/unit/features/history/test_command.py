@@ -1,0 +1,126 @@
+"""`trialboot history`: golden lines, and what tools get."""
+
+import json
+from dataclasses import replace
+from datetime import datetime, timezone
+from typing import Final
+
+from tests.unit.cli.shell import Shell
+from tests.unit.core.trial.incident import BAD_BOOT, incident
+from tests.unit.features.history.rules import test_boots as stories
+from trialboot.core.facts import BootId
+from trialboot.features.history.command import history_lines
+from trialboot.features.history.history_file import HISTORY
+from trialboot.features.history.rules.boots import End, History, PastBoot
+from trialboot.writers import store
+
+NOW: Final = datetime(2026, 12, 22, 8, tzinfo=timezone.utc)
+
+
+def lines(boots: History, width: int = 80) -> list[str]:
+    return history_lines(boots, NOW, width)
+
+
+def test_the_incident_in_80_columns() -> None:
+    assert lines(incident().history) == [
+        "started UTC boot kernel             took trial end       why",
+        "12-21 04:00 230b 6.12.121+deb12-cl… 1:13       recovered all 13 checks passed",
+        "12-21 03:56 1a7d 7.2.13+deb14-clou… 1:51 trial failed    testcni.service is …",
+        "12-21 03:48 a342 6.12.121+deb12-cl… 1:44       sound     all 13 checks passed",
+        "",
+        "From power-on to the first verdict, in minutes:",
+        "  6.12.121+deb12-cloud-amd64  median 1:28 of 2 boots",
+        "  7.2.13+deb14-cloud-amd64    median 1:51 of 1 boot",
+    ]
+
+
+def test_a_sound_boot_after_a_drill_says_how_that_has_ended() -> None:
+    past = incident().history[-1]
+    drilled = replace(past, drill="this host survives a panic: back after 143 s")
+    assert "this host survives a panic: back after 143 s" in lines((drilled,), 200)[1]
+    bad = next(boot for boot in incident().history if boot.end is End.CONDEMNED)
+    assert "survives" not in lines((replace(bad, drill=drilled.drill),), 200)[1]
+
+
+def test_it_says_how_long_trials_have_kept_the_node_out_of_service() -> None:
+    first, *others = incident().history
+    *_, last = others
+    assert lines((first, *others[:-1], replace(last, away=462.0)))[-3:] == [
+        "",
+        "Out of service for a trial, until the uncordon in this boot, in minutes:",
+        "  12-21 04:00  230b  7:42",
+    ]
+
+
+def test_a_wide_terminal_shows_more_of_the_reason() -> None:
+    reason = "testcni.service is activating, restarted 9 times in this boot"
+    assert reason in lines(incident().history, 120)[2]
+
+
+def test_a_candidate_that_never_came_up_and_a_boot_that_got_worse() -> None:
+    node = stories.played(*stories.NEVER_CAME_UP, stories.WORSE, stories.SOUND)
+    assert lines(node.history) == [
+        "started UTC boot   kernel   took trial end       why",
+        "2026-01-01  boot-b 6.1-good    -       recovered worse before: because worse",
+        "2026-01-01  -      6.1-new     - trial failed    was started, and ended before …",
+        "2026-01-01  boot-a 6.1-good 1:40       sound     because sound",
+        "",
+        "From power-on to the first verdict, in minutes:",
+        "  6.1-good  median 1:40 of 1 boot",
+    ]
+
+
+def test_nothing_is_recorded_yet() -> None:
+    assert lines(()) == ["No boot is recorded yet: that happens with its first verdict."]
+
+
+def test_a_time_that_is_none_is_shown_as_it_is() -> None:
+    past = PastBoot(boot=BootId("b"), at="yesterday", release="6.1", end=End.ON_TRIAL)
+    assert lines((past,)) == [
+        "started UTC boot kernel took trial end      why",
+        "yesterday   b    6.1       -       on trial",
+    ]
+
+
+def test_boots_are_told_apart_by_as_many_digits_as_it_takes() -> None:
+    first = incident().history[0]
+    twin = replace(first, boot=BootId("a3423c"))
+    shown = [line.split()[2] for line in lines((first, twin))[1:3]]
+    assert shown == ["a3423c", "a3423b"]
+
+
+def test_tools_get_all_of_it(shell: Shell) -> None:
+    store.save(shell.host, HISTORY, incident().history)
+    assert shell.run("history", "--json") == 0
+    found = json.loads(shell.out)
+    assert found["format"] == 1
+    trial = found["boots"][1]
+    assert (trial["boot"], trial["end"], trial["trial"]) == (BAD_BOOT, "condemned", True)
+    assert trial["boot_duration_seconds"] == 111.7
+    assert trial["out_of_service_seconds"] is None
+    (verdict,) = trial["verdicts"]
+    assert (verdict["outcome"], len(verdict["reasons"]), len(verdict["evidence"])) == (
+        "worse",
+        15,
+        3,
+    )
+    assert trial["story"][1]["text"].startswith("trial: 7.2.13")
+    assert found["boot_times"][0] == {
+        "release": "6.12.121+deb12-cloud-amd64",
+        "boots": 2,
+        "median_seconds": 88.6,
+    }
+
+
+def test_the_command_prints_the_lines(shell: Shell) -> None:
+    store.save(shell.host, HISTORY, incident().history)
+    assert shell.run("history") == 0
+    (trial,) = (line for line in shell.out.splitlines() if " failed " in line)
+    assert " 7.2.13+deb14-cloud-amd64 " in trial, "without a terminal, nothing is cut"
+    assert "…" not in trial
+
+
+def test_a_history_that_cannot_be_read_says_what_to_do(shell: Shell) -> None:
+    shell.write(HISTORY, "{")
+    assert shell.run("history") == 74
+    assert "sets it aside at the next event" in shell.err

@@ -1,0 +1,318 @@
+"""`trialboot install` and `uninstall` on a host that is a folder: what they write and refuse."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+import pytest
+
+from tests.fakes.folder import folder_host, write
+from trialboot.core.errors import HostError, TrialbootError
+from trialboot.features.install import command, local_files
+from trialboot.features.install.local_files import COMMAND, LIST, ORIGIN, REMOVE, Environment
+from trialboot.host.door import Host
+from trialboot.writers import dropins
+
+ROOT = Path(__file__).parents[4]
+PYTHON = "/opt/trialboot/bin/python3"
+# The files of the wheel have the paths that they have in the repository.
+OURS = Environment(files=ROOT, python=PYTHON, base="/usr/bin/python3.11", build="one")
+DAEMON = "/etc/systemd/system/trialbootd.service"
+CONFIGURATION = "/etc/trialboot/trialboot.toml"
+APT = "/etc/apt/apt.conf.d/02trialboot"
+GRUB = "/etc/grub.d/09_trialboot"
+
+
+@dataclass
+class Machine:
+    """A folder with a systemd in it, and the commands that were run there."""
+
+    root: Path
+    refused: str = ""
+    ran: list[str] = field(default_factory=list)
+
+    def __post_init__(self) -> None:
+        self.write("/usr/lib/systemd/systemd", "")
+        (self.root / "run/systemd/system").mkdir(parents=True)
+        (self.root / "etc").mkdir()
+
+    @property
+    def host(self) -> Host:
+        return folder_host(self.root, run=self._run, call=lambda *words, **_: self._note(words[3]))
+
+    def write(self, path: str, text: str) -> None:
+        write(self.root, path, text)
+
+    def read(self, path: str) -> str:
+        return (self.root / path[1:]).read_text()
+
+    def files(self) -> set[str]:
+        return {f"/{p.relative_to(self.root)}" for p in self.root.rglob("*") if p.is_file()}
+
+    def install(self, environment: Environment = OURS) -> list[str]:
+        """Install, and give what was run for it."""
+        self.ran.clear()
+        assert command.install(self.host, environment, dry_run=False) == 0
+        return self.ran[1:]
+
+    def uninstall(self) -> None:
+        self.ran.clear()
+        assert command.uninstall(self.host, OURS) == 0
+
+    def _note(self, word: str) -> str:
+        self.ran.append(word)
+        return ""
+
+    def _run(self, argv: Sequence[str], **_: object) -> str:
+        line = " ".join(argv)
+        self._note(line)
+        if self.refused and self.refused in line:
+            raise HostError(f"«{line}» exited with 1: not now")
+        if argv == (REMOVE,):
+            remove_local_files(self.root)
+        return ""
+
+
+def remove_local_files(root: Path) -> str:
+    """Run the script that was installed, on the files of another root and without a systemd."""
+    text = (root / REMOVE[1:]).read_text()
+    text = text.replace("list=/var", f"list={root}/var").replace(
+        "=/etc/systemd", f"={root}/etc/systemd"
+    )
+    text = text.replace("/run/systemd/system", f"{root}/no-systemd")
+    text = text.replace("    /etc/*)", f"    {root}/etc/*)")
+    text = text.replace("command -v systemctl", "false")
+    # The list has the paths of the host.
+    listed = root / LIST[1:]
+    listed.write_text(listed.read_text().replace(" /", f" {root}/"))
+    done = subprocess.run(
+        [shutil.which("dash") or "sh", "-c", text],
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        check=False,
+    )
+    assert done.returncode == 0
+    return done.stdout
+
+
+@pytest.fixture
+def machine(tmp_path: Path) -> Machine:
+    return Machine(tmp_path / "root")
+
+
+def test_it_puts_the_daemon_on_a_host_and_starts_it(machine: Machine) -> None:
+    machine.write("/etc/apt/apt.conf.d/01autoremove", "")
+    ran = machine.install()
+    unit = machine.read(DAEMON)
+    assert f"\nExecStart={PYTHON} -I -m trialboot.daemon\n" in unit
+    hook = "/usr/lib/systemd/system-shutdown/trialboot-kexec"
+    assert machine.read(hook).startswith("#!/usr/bin/python3.11 -IS\n")
+    assert machine.read(COMMAND) == f'#!/bin/sh\nexec {PYTHON} -I -m trialboot "$@"\n'
+    for path in (COMMAND, hook, REMOVE):
+        assert (machine.root / path[1:]).stat().st_mode & 0o777 == 0o755
+    assert (machine.root / DAEMON[1:]).stat().st_mode & 0o777 == 0o644
+    assert (machine.root / "etc/trialboot/checks.d/required.d").is_dir()
+    left = [path for path in machine.files() if "/usr/bin/python3 " in machine.read(path)]
+    assert left == []
+    enabled = next(line for line in ran if " enable " in line).split()
+    assert {"trialbootd.service", "trialboot-metrics.socket"} <= {*enabled}
+    assert "trialboot-pin.service" not in enabled
+    assert ran[-1].startswith("systemctl start trialbootd.service ")
+
+
+def test_only_hooks_of_programs_that_the_host_has_are_written(machine: Machine) -> None:
+    machine.write("/etc/apt/apt.conf.d/01autoremove", "")
+    machine.install()
+    files = machine.files()
+    assert APT in files
+    assert GRUB not in files
+    assert not any("dnf" in path or "dpkg.cfg.d" in path for path in files)
+
+
+def test_a_second_run_changes_nothing(
+    machine: Machine, capsys: pytest.CaptureFixture[str]
+) -> None:
+    machine.install()
+    before = {path: machine.read(path) for path in machine.files()}
+    capsys.readouterr()
+    assert machine.install() == []
+    assert capsys.readouterr().out == "all is in place\n"
+    assert {path: machine.read(path) for path in machine.files()} == before
+
+
+def test_another_build_restarts_the_daemon_and_enables_nothing_anew(machine: Machine) -> None:
+    machine.install()
+    ran = machine.install(replace(OURS, build="two"))
+    assert not any(" enable " in line or " start " in line for line in ran)
+    assert ran[-1] == "systemctl try-restart trialbootd.service trialboot-metrics.socket"
+
+
+def test_files_of_another_build_are_known(machine: Machine) -> None:
+    assert local_files.is_current(machine.host, OURS) is None
+    machine.install()
+    assert local_files.is_current(machine.host, OURS) is True
+    assert local_files.is_current(machine.host, replace(OURS, build="two")) is False
+
+
+def test_a_checkout_has_nothing_to_install(machine: Machine) -> None:
+    with pytest.raises(HostError, match="has no files"):
+        machine.install(command.this_environment())
+
+
+def test_a_start_that_failed_is_made_up_for_by_the_next_run(machine: Machine) -> None:
+    machine.refused = "systemctl --no-reload enable"
+    with pytest.raises(HostError, match="not now"):
+        machine.install()
+    machine.refused = ""
+    ran = machine.install()
+    assert any(line.startswith("systemctl start ") for line in ran)
+    assert any(" enable " in line and "trialbootd.service" in line for line in ran)
+
+
+def test_it_does_not_wait_for_a_cluster_that_cannot_start(machine: Machine) -> None:
+    machine.refused = "systemctl start trialbootd.service"  # as after its time is over
+    anyway = "systemctl start --job-mode=ignore-dependencies trialbootd.service "
+    assert machine.install()[-1].startswith(anyway)
+    machine.refused = "systemctl try-restart"
+    assert machine.install(replace(OURS, build="two"))[-1].startswith(anyway)
+
+
+def test_what_the_operator_changed_is_left_and_named(
+    machine: Machine, capsys: pytest.CaptureFixture[str]
+) -> None:
+    machine.install()
+    machine.write(CONFIGURATION, 'mode = "armed"\n')
+    capsys.readouterr()
+    machine.install(replace(OURS, build="two"))
+    assert f"leave   {CONFIGURATION}" in capsys.readouterr().out
+    assert machine.read(CONFIGURATION) == 'mode = "armed"\n'
+
+
+def test_a_dry_run_writes_nothing(machine: Machine, capsys: pytest.CaptureFixture[str]) -> None:
+    before = machine.files()
+    assert command.install(machine.host, OURS, dry_run=True) == 0
+    assert machine.files() == before
+    assert f"write   {DAEMON}\n" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("change", "why"),
+    [
+        ({"python": "/root/venv/bin/python3"}, "/root/venv/bin/python3 is closed to services"),
+        ({"base": "/home/a/.local/python3.12"}, "is closed to services"),
+        ({"python": "/opt/a b/bin/python3"}, "cannot be used in a unit"),
+        ({"files": Path("/nowhere")}, "has no files"),
+    ],
+)
+def test_an_environment_that_no_service_could_use_is_refused(
+    machine: Machine, change: dict[str, str], why: str
+) -> None:
+    before = machine.files()
+    with pytest.raises(HostError, match=why):
+        machine.install(replace(OURS, **change))
+    assert machine.files() == before
+
+
+def test_an_environment_that_lacks_a_library_is_refused(machine: Machine) -> None:
+    machine.refused = "import trialboot.daemon"
+    with pytest.raises(HostError, match="the daemon could not start from this environment"):
+        machine.install()
+    assert DAEMON not in machine.files()
+
+
+@pytest.mark.parametrize(
+    ("path", "why"),
+    [
+        ("/usr/lib/systemd/system/trialbootd.service", "package is installed"),
+        ("/var/lib/dpkg/info/trialboot.list", "apt purge trialboot"),
+    ],
+)
+def test_a_host_that_has_or_had_the_package_is_left_alone(
+    machine: Machine, path: str, why: str
+) -> None:
+    machine.write(path, "")
+    with pytest.raises(HostError, match=why):
+        machine.install()
+
+
+def test_a_host_without_systemd_is_refused(machine: Machine) -> None:
+    (machine.root / "usr/lib/systemd/systemd").unlink()
+    with pytest.raises(HostError, match="no systemd"):
+        machine.install()
+
+
+# --- removal ------------------------------------------------------------------------------------
+
+
+def test_a_removal_leaves_what_was_there_before(machine: Machine) -> None:
+    machine.write("/etc/apt/apt.conf.d/01autoremove", "")
+    machine.write("/etc/grub.d/10_linux", "")
+    machine.write("/etc/systemd/system.conf.d/theirs.conf", "")
+    machine.write("/var/lib/trialboot/contracts.json", "")
+    before = {str(path) for path in machine.root.rglob("*")}
+    machine.install()
+    dropins.put(machine.host, dropins.DoctorSetting.WATCHDOG)
+    machine.uninstall()
+    assert {str(path) for path in machine.root.rglob("*")} == before
+    order = [
+        machine.ran.index(line)
+        for line in machine.ran
+        if "workers.uninstall" in line or line == REMOVE
+    ]
+    assert machine.ran[0] == "systemctl stop trialboot*"
+    assert order == [1, 2]
+
+
+def test_a_removal_leaves_a_changed_configuration_and_no_changed_unit(machine: Machine) -> None:
+    machine.install()
+    machine.write(CONFIGURATION, 'mode = "armed"\n')
+    machine.write(DAEMON, "[Service]\nExecStart=/opt/another\n")
+    machine.uninstall()
+    assert machine.read(CONFIGURATION) == 'mode = "armed"\n'
+    assert DAEMON not in machine.files()
+
+
+def test_the_script_names_what_it_leaves(machine: Machine) -> None:
+    machine.install()
+    machine.write(CONFIGURATION, 'mode = "armed"\n')
+    said = remove_local_files(machine.root)
+    assert said == f"trialboot: {machine.root}{CONFIGURATION} was changed, and stays\n"
+
+
+def test_where_the_boot_loader_is_not_given_back_all_stays(machine: Machine) -> None:
+    machine.install()
+    before = machine.files()
+    machine.refused = "trialboot.workers.uninstall"
+    with pytest.raises(TrialbootError, match="nothing was removed"):
+        machine.uninstall()
+    assert machine.files() == before
+    assert machine.ran[-1].startswith("systemctl start trialbootd.service")
+
+
+def test_a_host_that_has_nothing_of_ours_is_told_so(
+    machine: Machine, capsys: pytest.CaptureFixture[str]
+) -> None:
+    machine.uninstall()
+    assert machine.ran == []
+    assert "nothing on this host" in capsys.readouterr().err
+
+
+def test_a_damaged_list_stops_an_installation(machine: Machine) -> None:
+    machine.install()
+    machine.write(LIST, "\0\0\0\n")
+    with pytest.raises(HostError, match="cannot be read"):
+        machine.install()
+    assert ORIGIN in machine.files()
+
+
+def test_selinux_labels_are_added_and_removed_with_the_files(tmp_path: Path) -> None:
+    machine = Machine(tmp_path)
+    machine.write("/etc/selinux/config", "SELINUX=enforcing\n")
+    assert "/usr/lib/trialboot/selinux-labels add" in machine.install()
+    machine.uninstall()
+    assert "/usr/lib/trialboot/selinux-labels remove" in machine.ran

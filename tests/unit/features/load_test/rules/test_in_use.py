@@ -1,0 +1,147 @@
+"""Programs that are loaded count, and all where that cannot be told; few objects hold them."""
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from trialboot.core.facts import Unknown
+from trialboot.features.load_test.rules.in_use import (
+    XDP,
+    LoadedProgram,
+    claimed_names,
+    fewest_objects,
+    programs_in_use,
+)
+from trialboot.features.load_test.rules.result import Accepted, AcceptedProgram, KeptObject
+
+TC, CONNECT = 3, 18
+LXC = ("cil_from_container", "tail_nodeport_nat_egress_ipv4", "tail_nodeport_nat_ingress_ipv6")
+HOST = ("cil_from_netdev", "tail_nodeport_nat_egress_ipv4")
+WIREGUARD = ("cil_to_wireguard", "tail_nodeport_nat_egress_ipv4")
+DROP = "__send_drop_notify"
+ENTRY = ("cil_xdp_entry", "tail_nodeport_nat_egress_ipv4")
+
+
+def _loaded(name: str, kind: int = TC, *, is_cut: bool = False) -> LoadedProgram:
+    return LoadedProgram(kind=kind, name=name, tag="aa", is_cut=is_cut)
+
+
+@pytest.mark.parametrize(
+    ("name", "declared", "loaded", "used"),
+    [
+        # A tail call that the settings never reach is not loaded.
+        ("bpf_lxc.o", LXC, [_loaded(LXC[0]), _loaded(LXC[1])], {LXC[0], LXC[1]}),
+        # The kernel has cut the names: each that begins like it may be loaded.
+        ("bpf_lxc.o", LXC, [_loaded(LXC[0]), _loaded("tail_nodeport_n", is_cut=True)], set(LXC)),
+        ("bpf_lxc.o", LXC, [_loaded(LXC[0]), _loaded("tail_nodeport_n")], {LXC[0]}),
+        # Another object has a tail call of the same name.
+        ("bpf_wireguard.o", WIREGUARD, [_loaded(HOST[0]), _loaded(HOST[1])], set()),
+        ("bpf_lxc.o", LXC, [_loaded(HOST[0]), _loaded(HOST[1])], None),
+        # An XDP program of an earlier setting shares names with those of tc.
+        ("bpf_xdp.o", ENTRY, [_loaded(ENTRY[1])], set()),
+        ("bpf_xdp.o", ENTRY, [_loaded(ENTRY[0], XDP)], {ENTRY[0]}),
+        ("bpf_host.o", HOST, [_loaded(HOST[1], XDP)], set()),
+        ("bpf_alignchecker.o", ("main",), [_loaded(HOST[0])], set()),
+        ("bpf_alignchecker.o", HOST[1:], [_loaded(HOST[0]), _loaded(HOST[1])], set()),
+        ("bpf_alignchecker.o", (DROP,), [_loaded(HOST[0]), _loaded(DROP)], set()),
+        ("bpf_host.o", ("from_netdev", HOST[1]), [_loaded("from_netdev")], {"from_netdev"}),
+        # Without a pod nothing of theirs is loaded, and the next pod needs it.
+        ("bpf_lxc.o", LXC, [_loaded(HOST[0])], None),
+        ("bpf_probe.o", ("cil_asks_the_kernel",), [_loaded(HOST[0])], None),
+        # Old loaders give no names.
+        ("bpf_host.o", HOST, [_loaded(HOST[0]), _loaded("")], None),
+        ("bpf_host.o", HOST, [_loaded(HOST[0]), _loaded("", 2)], {HOST[0]}),
+    ],
+)
+def test_the_programs_in_use(
+    name: str, declared: tuple[str, ...], loaded: list[LoadedProgram], used: set[str] | None
+) -> None:
+    assert programs_in_use(f"/var/run/cilium/state/{name}", declared, loaded) == used
+
+
+def test_a_name_that_an_object_with_an_entry_point_declares_too_proves_no_use() -> None:
+    claimed = claimed_names([(*HOST, "notify"), ("notify", "own")])
+    assert claimed == {*HOST, "notify"}
+    assert programs_in_use("a.o", ("notify", "own"), [_loaded("notify")], claimed) == set()
+    both = [_loaded("notify"), _loaded("own")]
+    assert programs_in_use("a.o", ("notify", "own"), both, claimed) == {"notify", "own"}
+
+
+def test_two_objects_with_the_same_instructions_stay_where_this_node_compiled_them() -> None:
+    """Their constants may differ, and with them what the verifier has to look at."""
+    program = AcceptedProgram(name="cil_from_container", tag="aa", verified_instructions=1)
+    kept = tuple(
+        KeptObject(
+            name=f"templates/{number}/bpf_lxc.o", digest=number, size=1, shipped=False,
+            control=Accepted(programs=(program,)), used=(program,),
+        )
+        for number in "12"
+    )  # fmt: skip
+    assert fewest_objects(kept) == kept
+
+
+# --- the fewest objects ----------------------------------------------------------------------
+
+
+def shipped(name: str, used: str, unused: str = "") -> KeptObject:
+    """Make an object with a program for each letter, all of one name."""
+    programs = [
+        AcceptedProgram(name="main", tag=tag, verified_instructions=1) for tag in used + unused
+    ]
+    return KeptObject(
+        name=name, digest=name, size=9, shipped=True, control=Accepted(programs=tuple(programs)),
+        used=tuple(programs[: len(used)]),
+    )  # fmt: skip
+
+
+@pytest.mark.parametrize(
+    ("objects", "kept"),
+    [
+        ([], []),
+        ([("a", "1")], ["a"]),
+        # What others hold too is left out; the one with most programs in use is the first.
+        ([("a", "1"), ("b", "123"), ("c", "34"), ("d", "3")], ["b", "c"]),
+        # Variants share programs with what the CNI has loaded.
+        ([("debug", "12", "xyz"), ("plain", "12", ""), ("fib", "12", "x")], ["plain"]),
+        # The one with most programs is not needed beside the others.
+        ([("a", "125"), ("both", "2346"), ("c", "345"), ("d", "6")], ["both", "a"]),
+        ([("wide", "1234", "x"), ("a", "125"), ("b", "346")], ["a", "b"]),
+        # The same number: in the order in which they were found.
+        ([("b", "12"), ("a", "34")], ["b", "a"]),
+    ],
+)
+def test_all_programs_in_use_are_held_by_few_objects(
+    objects: list[tuple[str, ...]], kept: list[str]
+) -> None:
+    found = fewest_objects([shipped(*one) for one in objects])
+    assert [one.name for one in found] == kept
+
+
+@pytest.mark.parametrize("control", [Accepted(), Unknown("it took more than 20 s")])
+def test_what_is_not_known_to_be_unused_stays(control: Accepted | Unknown) -> None:
+    compiled = KeptObject(name="bpf_lxc.o", digest="d", size=9, shipped=False, control=control)
+    odd = KeptObject(
+        name="odd", digest="o", size=9, shipped=True, control=control, used=shipped("", "9").used
+    )
+    found = fewest_objects([shipped("a", "1"), odd, shipped("b", "12"), compiled])
+    assert [one.name for one in found] == ["bpf_lxc.o", "b", "odd"]
+
+
+_OBJECTS = st.lists(st.tuples(st.text("12345678"), st.text("wxyz", max_size=3)), max_size=12)
+
+
+@given(_OBJECTS)
+def test_no_program_is_lost_and_no_object_is_too_many(parts: list[tuple[str, str]]) -> None:
+    objects = [
+        shipped(str(number), "".join(dict.fromkeys(used)), unused)
+        for number, (used, unused) in enumerate(parts)
+    ]
+
+    def tags(some: tuple[KeptObject, ...] | list[KeptObject]) -> set[str]:
+        return {program.tag for one in some for program in one.used}
+
+    found = fewest_objects(objects)
+    assert tags(found) == tags(objects)
+    for one in (one for one in found if one.used):
+        assert tags([other for other in found if other != one]) != tags(objects)
+    assert fewest_objects(found) == found

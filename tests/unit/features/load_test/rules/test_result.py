@@ -1,0 +1,249 @@
+"""A refusal fails a boot only where it proves something; what was not tested holds nobody up."""
+
+from dataclasses import replace
+
+import pytest
+
+from trialboot.core.facts import BootId, Unknown
+from trialboot.core.record import parse, plain
+from trialboot.core.verify.verdict import Check, CheckAnswer
+from trialboot.features.load_test.rules.result import (
+    Accepted,
+    AcceptedProgram,
+    KeptObject,
+    LoadTest,
+    Manifest,
+    Probe,
+    RefusedProgram,
+    Tried,
+    excuse_refusal,
+    load_check,
+    refusals,
+    untried_words,
+)
+
+BOOT = BootId("this boot")
+TAIL = AcceptedProgram(name="tail_ipv6", tag="aa", verified_instructions=99_000)
+TOOK = Accepted(programs=(TAIL,))
+REFUSED = RefusedProgram(
+    program="tail_ipv6",
+    error="E2BIG",
+    log=(
+        "BPF program is too large. Processed 1000001 insn",
+        *("insns processed 1000001", "processed 1000001 insns"),
+    ),
+)
+COMPILED = KeptObject(
+    name="/var/run/cilium/state/bpf_lxc.o", digest="d1", size=9, shipped=False, control=TOOK
+)
+SHIPPED = KeptObject(
+    name="calico-node:/usr/lib/calico/bpf/to_wep_no_log.o", digest="d2", size=9, shipped=True,
+    control=TOOK, used=(TAIL,),
+)  # fmt: skip
+KEPT = Manifest(
+    boot=BootId("boot before"), release="6.12.57+deb13-amd64", version="#1", seen="x",
+    objects=(COMPILED, SHIPPED),
+)  # fmt: skip
+
+
+def tried(result: Accepted | RefusedProgram | Unknown, kept: KeptObject = COMPILED) -> LoadTest:
+    one = Tried(name=kept.name, digest=kept.digest, result=result)
+    return LoadTest(boot=BOOT, release="6.18.5-cloud", objects=(one,))
+
+
+@pytest.mark.parametrize("kept", [COMPILED, SHIPPED])
+def test_a_refusal_of_what_was_taken_before_is_proof(kept: KeptObject) -> None:
+    check = load_check(KEPT, tried(REFUSED, kept), BOOT)
+    assert (check.name, check.answer, check.conclusive) == ("load", CheckAnswer.FAIL, True)
+    (reason,) = check.reasons
+    assert reason == (
+        f"load test: {kept.name}: program tail_ipv6 is refused by 6.18.5-cloud (E2BIG),"
+        " 6.12.57+deb13-amd64 accepted it: BPF program is too large. Processed 1000001 insn"
+    )
+
+
+@pytest.mark.parametrize(
+    ("kept", "result", "release", "why"),
+    [
+        (
+            replace(COMPILED, control=Unknown("no memory")),
+            REFUSED,
+            "6.18.5",
+            "this proves nothing",
+        ),
+        (replace(COMPILED, control=REFUSED), REFUSED, "6.18.5", "this proves nothing"),
+        (replace(COMPILED, digest="another"), REFUSED, "6.18.5", "this proves nothing"),
+        (replace(SHIPPED, used=()), REFUSED, "6.18.5", "this proves nothing"),
+        (SHIPPED, replace(REFUSED, program="cali_debug"), "6.18.5", "did not use that program"),
+        (COMPILED, REFUSED, "6.1.0-40-amd64", "it was compiled for a newer kernel"),
+        (COMPILED, REFUSED, "6.12.43+deb13-amd64", "it was compiled for a newer kernel"),
+    ],
+)
+def test_what_proves_nothing_is_a_note(
+    kept: KeptObject, result: RefusedProgram, release: str, why: str
+) -> None:
+    original = SHIPPED if kept.shipped else COMPILED
+    found = replace(tried(result, original), release=release)
+    check = load_check(replace(KEPT, objects=(kept,)), found, BOOT)
+    assert (check.answer, check.reasons, check.conclusive) == (CheckAnswer.PASS, (), False)
+    (note,) = check.notes
+    assert why in note
+
+
+def test_a_rebuild_of_the_same_version_must_take_what_the_node_compiled() -> None:
+    found = replace(tried(REFUSED), release="6.12.57+deb13.1-amd64")
+    assert load_check(KEPT, found, BOOT).answer is CheckAnswer.FAIL
+
+
+def test_an_older_kernel_must_take_what_an_image_ships() -> None:
+    found = replace(tried(REFUSED, SHIPPED), release="6.1.0-40-amd64")
+    assert load_check(KEPT, found, BOOT).answer is CheckAnswer.FAIL
+
+
+def test_without_kept_programs_nothing_was_refused() -> None:
+    assert refusals(None, tried(REFUSED)) == ()
+
+
+@pytest.mark.parametrize(
+    ("instructions", "notes"),
+    [
+        (99_999, 0),
+        (100_000, 0),
+        (100_001, 1),
+        (400_001, 1),
+    ],
+)
+def test_little_headroom_is_a_note_and_never_a_failure(instructions: int, notes: int) -> None:
+    result = Accepted(programs=(replace(TAIL, verified_instructions=instructions),))
+    check = load_check(KEPT, tried(result), BOOT)
+    assert check.answer is CheckAnswer.PASS
+    assert len(check.notes) == notes
+    assert [note for note in check.notes if "warning" in note] == [
+        note for note in check.notes if instructions > 400_000
+    ]
+
+
+def test_a_probe_that_only_the_kernel_before_took_is_a_note() -> None:
+    took = Probe(name="bpf_set_retval", result=Accepted())
+    no = RefusedProgram(program="probe", error="EINVAL", log=("R1 is not a scalar",))
+    found = replace(tried(TOOK), probes=(replace(took, result=no),))
+    (note,) = load_check(replace(KEPT, probes=(took,)), found, BOOT).notes
+    assert note == (
+        "load test: 6.18.5-cloud refuses «bpf_set_retval» (EINVAL: R1 is not a scalar),"
+        " 6.12.57+deb13-amd64 accepted it"
+    )
+    assert load_check(KEPT, found, BOOT).notes == ()
+
+
+def test_the_records_are_read_back_as_they_were_written() -> None:
+    whole = replace(KEPT, probes=(Probe(name="a", result=Unknown("b")),), left_out=("c",))
+    assert parse(Manifest, plain(whole)) == whole
+    found = tried(REFUSED)
+    assert parse(LoadTest, plain(found)) == found
+
+
+# --- what was not tried -------------------------------------------------------------------------
+
+CLOSED = Unknown("libbpf cannot open it")
+
+
+def manifest(*controls: Accepted | RefusedProgram | Unknown, boot: BootId = KEPT.boot) -> Manifest:
+    kept = tuple(
+        KeptObject(name=f"/run/o{n}.o", digest=f"{n}", size=1, shipped=False, control=control)
+        for n, control in enumerate(controls)
+    )
+    return Manifest(boot=boot, release="6.1", version="", seen="", objects=kept)
+
+
+def ran(*results: Accepted | RefusedProgram | Unknown, boot: BootId = BOOT) -> LoadTest:
+    tried = (Tried(name=f"/run/o{n}.o", digest=f"{n}", result=r) for n, r in enumerate(results))
+    return LoadTest(boot=boot, release="6.12", objects=tuple(tried))
+
+
+SAME = LoadTest(
+    boot=BOOT, release="6.1", not_needed="the kernel is the one that they were tried on"
+)
+NOT_RUN = "load test: not tested: it did not run in this boot"
+ONE_OF_TWO = "load test: 1 of 2 objects could not be tried: o1.o (libbpf cannot open it)"
+NONE_KEPT = "load test: no compiled programs of a CNI are kept"
+
+
+@pytest.mark.parametrize(
+    ("kept", "test", "idle", "untried"),
+    [
+        (None, None, NONE_KEPT, ()),
+        (manifest(), None, NONE_KEPT, ()),
+        (Unknown("torn"), None, "", ("load test: what is kept cannot be read: torn",)),
+        (manifest(TOOK), None, "", (NOT_RUN,)),
+        (manifest(TOOK), ran(REFUSED, boot=KEPT.boot), "", (NOT_RUN,)),
+        (manifest(TOOK), Unknown("torn"), "", ("load test: not tested: torn",)),
+        (manifest(TOOK, TOOK), ran(TOOK, CLOSED), "", (ONE_OF_TWO,)),
+        (manifest(TOOK, CLOSED), SAME, "", (ONE_OF_TWO,)),
+        (manifest(REFUSED, CLOSED, boot=BOOT), None, "", (ONE_OF_TWO,)),
+        (manifest(TOOK, TOOK), ran(TOOK, TOOK), "", ()),
+        (manifest(TOOK, TOOK), SAME, "", ()),
+    ],
+)
+def test_objects_that_were_not_tried_are_counted_and_named(
+    kept: Manifest | Unknown | None, test: LoadTest | None, idle: str, untried: tuple[str, ...]
+) -> None:
+    check = load_check(kept, test, BOOT)
+    assert (check.answer, check.idle, check.untried) == (CheckAnswer.PASS, idle, untried)
+
+
+OLD, LATE = Unknown("its maps are not known"), Unknown("the time was up")
+
+
+def test_the_reasons_are_told_once_with_the_names_of_their_objects() -> None:
+    results = [("/s/1/bpf_lxc.o", OLD), ("/s/2/bpf_lxc.o", OLD), ("/s/h.o", LATE), ("t.o", TOOK)]
+    assert untried_words(results) == (
+        "3 of 4 objects could not be tried: bpf_lxc.o (its maps are not known); "
+        "h.o (the time was up)"
+    )
+
+
+def test_of_many_objects_some_are_named() -> None:
+    words = untried_words([(f"{number}.o", LATE) for number in range(6)])
+    assert words == (
+        "6 of 6 objects could not be tried: 0.o, 1.o, 2.o, 3.o, 2 more (the time was up)"
+    )
+
+
+def test_one_object_is_no_plural_and_none_is_no_word() -> None:
+    assert untried_words([("a.o", OLD)]).startswith("1 of 1 object could not")
+    assert untried_words([("a.o", TOOK), ("b.o", REFUSED)]) == ""
+
+
+# --- what the CNI itself shows -------------------------------------------------------------------
+
+REFUSED_CHECK = Check(
+    name="load", answer=CheckAnswer.FAIL, reasons=("too large",), conclusive=True
+)
+WHOLE = tuple(
+    Check(name=name, answer=CheckAnswer.PASS) for name in ("roles", "pods", "agents", "links")
+)
+
+
+@pytest.mark.parametrize("ill", ["roles", "pods", "agents"])
+def test_a_refusal_is_proof_while_the_cni_is_not_whole(ill: str) -> None:
+    waits = Check(name=ill, answer=CheckAnswer.NO_VERDICT)
+    others = tuple(waits if check.name == ill else check for check in WHOLE)
+    assert excuse_refusal(REFUSED_CHECK, others, changed=False) == REFUSED_CHECK
+
+
+def test_a_refusal_beside_a_cni_that_is_whole_is_a_note() -> None:
+    found = excuse_refusal(REFUSED_CHECK, WHOLE, changed=False)
+    assert (found.answer, found.conclusive) == (CheckAnswer.PASS, False)
+    assert found.notes == ("too large (the CNI works without it)",)
+
+
+def test_a_refusal_of_what_the_cni_no_longer_is_is_a_note() -> None:
+    found = excuse_refusal(REFUSED_CHECK, (), changed=True)
+    assert (found.answer, found.conclusive) == (CheckAnswer.PASS, False)
+    assert found.notes == ("too large (the CNI itself was changed since)",)
+
+
+@pytest.mark.parametrize("changed", [True, False])
+def test_nothing_is_to_be_excused_where_nothing_was_refused(*, changed: bool) -> None:
+    passed = Check(name="load", answer=CheckAnswer.PASS, notes=("head-room",))
+    assert excuse_refusal(passed, WHOLE, changed=changed) == passed

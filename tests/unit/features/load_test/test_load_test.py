@@ -1,0 +1,346 @@
+"""Keeping and testing: on a host in a folder, with a kernel of the test's own."""
+
+from collections.abc import Iterable
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from tests.bpf.objects import build
+from tests.fakes.folder import write
+from trialboot.core.errors import HostError
+from trialboot.core.facts import Unknown
+from trialboot.core.verify.verdict import CheckAnswer
+from trialboot.features.load_test import load_test, object_store
+from trialboot.features.load_test.keep_objects import keep
+from trialboot.features.load_test.load_test import Kernels, Result, run
+from trialboot.features.load_test.rules.bpf_elf import program_names
+from trialboot.features.load_test.rules.in_use import LoadedProgram
+from trialboot.features.load_test.rules.result import (
+    Accepted,
+    AcceptedProgram,
+    LoadTest,
+    Manifest,
+    RefusedProgram,
+)
+from trialboot.host.door import Host
+from trialboot.writers import store
+
+NEEDED = "MemTotal: 9 kB\nMemAvailable:    4000000 kB\n"
+TAIL = AcceptedProgram(name="tail", tag="aa", verified_instructions=7)
+NO = RefusedProgram(program="tail", error="E2BIG", log=("BPF program is too large",))
+
+
+class Kernel:
+    """Accepts all objects but those that it is to refuse, and records what was loaded."""
+
+    def __init__(self, refuses: Result = NO, *no: bytes, tags: Iterable[str] = ("aa",)) -> None:
+        loaded = [LoadedProgram(kind=3, name=TAIL.name, tag=tag) for tag in tags]
+        self.answers = dict.fromkeys(no, refuses)
+        self.asked: list[bytes] = []
+        self.only: list[frozenset[str]] = []
+        self.ask = Kernels(load=self._load, probe=lambda _host: (), loaded=lambda: loaded)
+
+    def _load(self, content: bytes, _name: str, only: frozenset[str]) -> Result:
+        self.asked.append(content)
+        self.only.append(only)
+        return self.answers.get(content, Accepted(programs=(TAIL,)))
+
+
+def node(root: Path, release: str = "6.12", memory: str = NEEDED, seconds: float = 0) -> Host:
+    """Make a host of a folder; its clock goes on by so many seconds each time it is read."""
+    for path, text in {
+        "proc/sys/kernel/osrelease": release,
+        "proc/sys/kernel/random/boot_id": f"boot of {release}",
+        "proc/version": f"Linux version {release} (cc) #1",
+        "proc/cmdline": "",
+        "proc/stat": "btime 1",
+        "proc/sys/kernel/tainted": "0",
+        "proc/meminfo": memory,
+        "var/run/cilium/state/bpf_lxc.o": "lxc",
+        "var/run/cilium/state/bpf_sock.o": "sock",
+    }.items():
+        write(root, path, text)
+    passed = iter(range(10_000))
+    return Host(root=root, monotonic=lambda: next(passed) * seconds)
+
+
+def kept(host: Host) -> Manifest:
+    found = store.load(host, load_test.MANIFEST, Manifest)
+    assert isinstance(found, Manifest)
+    return found
+
+
+def judged(host: Host, found: LoadTest) -> CheckAnswer:
+    store.save(host, load_test.RESULT, found)
+    return load_test.judge(host).answer
+
+
+def test_what_is_kept_was_tried_and_is_tried_on_another_kernel(tmp_path: Path) -> None:
+    before = Kernel()
+    keep(node(tmp_path), seconds=9, ask=before.ask)
+    assert before.asked == [b"lxc", b"sock"]
+    assert [one.control for one in kept(Host(root=tmp_path)).objects] == [
+        Accepted(programs=(TAIL,))
+    ] * 2
+    host = node(tmp_path, "6.18")
+    (tmp_path / "var/run/cilium/state/bpf_lxc.o").unlink()  # a tmpfs is empty after a boot
+    found = run(host, seconds=9, ask=Kernel(NO, b"lxc").ask)
+    assert found.release == "6.18"
+    assert {one.name.rpartition("/")[2]: one.result for one in found.objects} == {
+        "bpf_sock.o": Accepted(programs=(TAIL,)),
+        "bpf_lxc.o": NO,
+    }
+    assert judged(host, found) is CheckAnswer.FAIL
+
+
+@pytest.mark.parametrize("control", [NO, Unknown("it took more than 20 s")])
+def test_what_the_kernel_before_did_not_take_is_not_even_tried(
+    tmp_path: Path, control: RefusedProgram | Unknown
+) -> None:
+    keep(node(tmp_path), seconds=9, ask=Kernel(control, b"lxc").ask)
+    after = Kernel(NO, b"lxc")
+    found = run(node(tmp_path, "6.18"), seconds=9, ask=after.ask)
+    assert after.asked == [b"sock"]
+    (untried,) = (each for each in found.objects if isinstance(each.result, Unknown))
+    assert untried.name.endswith("/bpf_lxc.o")
+    refuses = Unknown("the kernel that it was kept on refuses tail, too")
+    assert untried.result == (control if isinstance(control, Unknown) else refuses)
+    assert judged(Host(root=tmp_path), found) is CheckAnswer.PASS
+
+
+@pytest.mark.parametrize(
+    ("spoil", "why"),
+    [
+        (lambda _root: None, "the kernel is the one that they were tried on"),
+        (lambda root: (root / "var/lib/trialboot/objects.json").unlink(), "no compiled programs"),
+        (
+            lambda root: (root / "var/lib/trialboot/objects.json").write_text("{"),
+            "what is kept cannot be read",
+        ),
+    ],
+)
+def test_where_there_is_nothing_to_test_nothing_is_loaded(
+    tmp_path: Path, spoil: object, why: str
+) -> None:
+    keep(node(tmp_path), seconds=9, ask=Kernel().ask)
+    assert callable(spoil)
+    (tmp_path / "var/lib/trialboot/copies/objects.json").unlink()
+    spoil(tmp_path)
+    after = Kernel()
+    assert why in run(node(tmp_path), seconds=9, ask=after.ask).not_needed
+    assert after.asked == []
+
+
+def test_a_rebuild_of_the_same_release_is_another_kernel(tmp_path: Path) -> None:
+    keep(node(tmp_path), seconds=9, ask=Kernel().ask)
+    host = node(tmp_path)
+    (tmp_path / "proc/version").write_text("Linux version 6.12 (cc) #2")
+    assert len(run(host, seconds=9, ask=Kernel().ask).objects) == 2
+
+
+def test_without_memory_nothing_is_loaded_and_nothing_is_told_of_the_kernel(
+    tmp_path: Path,
+) -> None:
+    keep(node(tmp_path), seconds=9, ask=Kernel().ask)
+    after = Kernel(NO, b"lxc")
+    host = node(tmp_path, "6.18", memory="MemAvailable: 500000 kB\n")
+    found = run(host, seconds=9, ask=after.ask)
+    assert {one.result for one in found.objects} == {
+        Unknown("less than 512 MiB of memory are available")
+    }
+    assert after.asked == []
+    assert judged(host, found) is CheckAnswer.PASS
+
+
+def test_when_the_time_is_up_the_rest_has_no_verdict(tmp_path: Path) -> None:
+    keep(node(tmp_path), seconds=9, ask=Kernel().ask)
+    after = Kernel()
+    host = node(tmp_path, "6.18", seconds=5)
+    found = run(host, seconds=9, ask=after.ask)
+    assert after.asked == [b"lxc"]
+    assert found.objects[1].result == Unknown("the time for the load test was up before its turn")
+
+
+def test_a_damaged_copy_has_no_verdict(tmp_path: Path) -> None:
+    keep(node(tmp_path), seconds=9, ask=Kernel().ask)
+    for copy in (tmp_path / object_store.FOLDER.strip("/")).iterdir():
+        copy.write_bytes(b"x")
+    found = run(node(tmp_path, "6.18"), seconds=9, ask=Kernel().ask)
+    assert {one.result for one in found.objects} == {Unknown("its copy is damaged")}
+
+
+def test_the_same_again_is_nothing_to_do_and_a_new_object_is_tried_alone(tmp_path: Path) -> None:
+    keep(node(tmp_path), seconds=9, ask=Kernel().ask)
+    again = Kernel()
+    keep(node(tmp_path), seconds=9, ask=again.ask)
+    assert again.asked == []
+    host = node(tmp_path)
+    (tmp_path / "var/run/cilium/state/bpf_host.o").write_text("host")
+    (tmp_path / "var/run/cilium/state/bpf_sock.o").unlink()
+    keep(host, seconds=9, ask=again.ask)
+    assert again.asked == [b"host"]
+    assert len(list((tmp_path / object_store.FOLDER.strip("/")).iterdir())) == 2
+
+
+def test_on_another_kernel_everything_is_tried_anew(tmp_path: Path) -> None:
+    keep(node(tmp_path), seconds=9, ask=Kernel().ask)
+    after = Kernel()
+    keep(node(tmp_path, "6.18"), seconds=9, ask=after.ask)
+    assert len(after.asked) == 2
+    assert kept(Host(root=tmp_path)).release == "6.18"
+
+
+def _calico(root: Path) -> None:
+    process = root / "proc/12"
+    folder = process / "root/usr/lib/calico/bpf"
+    folder.mkdir(parents=True)
+    (process / "comm").write_text("calico-node\n")
+    (process / "status").write_text("CapEff:\t000001ffffffffff\n")
+    (folder / "to_wep_no_log.o").write_text("plain")
+    (folder / "to_wep_debug.o").write_text("debug")
+
+
+def test_of_an_image_only_what_the_cni_has_loaded_is_kept(tmp_path: Path) -> None:
+    host = node(tmp_path)
+    _calico(tmp_path)
+    other = Accepted(programs=(replace(TAIL, tag="bb"),))
+    before = Kernel(other, b"debug")
+    keep(host, seconds=9, ask=before.ask)
+    shipped = [one for one in kept(host).objects if one.shipped]
+    assert [(one.name, one.used) for one in shipped] == [
+        ("calico-node:/usr/lib/calico/bpf/to_wep_no_log.o", (TAIL,))
+    ]
+    assert kept(host).left_out == ("1 objects that the CNI does not use",)
+    asked = list(before.asked)
+    assert keep(node(tmp_path), seconds=9, ask=before.ask) == kept(host)
+    assert before.asked == asked
+    # Its programs are other ones now: the same objects are looked at once more.
+    assert keep(node(tmp_path), seconds=9, ask=Kernel(other, b"debug", tags=("bb",)).ask)
+    assert [one.name for one in kept(host).objects if one.shipped] == [
+        "calico-node:/usr/lib/calico/bpf/to_wep_debug.o"
+    ]
+
+
+def test_a_kernel_that_cannot_be_told_is_an_error(tmp_path: Path) -> None:
+    host = node(tmp_path)
+    (tmp_path / "proc/version").unlink()
+    for work in (keep, run):
+        with pytest.raises(HostError, match="the running kernel is not known"):
+            work(host, seconds=9, ask=Kernel().ask)
+
+
+# --- what the CNI uses, and what it is just compiling --------------------------------------------
+
+LXC, HOST = build("large"), build("cilium")
+XDP = HOST.replace(b"cil_from_test", b"cil_xdp_entry")
+STATE = "var/run/cilium/state"
+
+
+class Node:
+    """A node whose agent has compiled `bpf_lxc.o`, and has loaded these programs."""
+
+    def __init__(self, root: Path, *loaded: str) -> None:
+        self.root = root
+        self.host = node(root)
+        for path in (root / STATE).iterdir():
+            path.unlink()
+        self.write("bpf_lxc.o", LXC)
+        self.loaded = [LoadedProgram(kind=3, name=name, tag="00") for name in loaded]
+        self.asked: list[tuple[str, frozenset[str]]] = []
+
+    def write(self, name: str, content: bytes) -> None:
+        (self.root / STATE / name).write_bytes(content)
+
+    def keep(self) -> dict[str, set[str]]:
+        """Return which objects are kept, each with its programs in use."""
+        keep(self.host, seconds=9, ask=Kernels(self._load, lambda _host: (), lambda: self.loaded))
+        return {
+            one.name.rpartition("/")[2]: {program.name for program in one.used}
+            for one in kept(self.host).objects
+        }
+
+    def _load(self, content: bytes, name: str, only: frozenset[str]) -> Result:
+        self.asked.append((name.rpartition("/")[2], only))
+        names = sorted(only or program_names(content))
+        return Accepted(programs=tuple(replace(TAIL, name=name) for name in names))
+
+
+def test_of_a_compiled_object_only_the_loaded_programs_are_tried(tmp_path: Path) -> None:
+    made = Node(tmp_path, "cil_from_container", "tail_00")
+    used = {"cil_from_container", "tail_00"}
+    assert made.keep() == {"bpf_lxc.o": used}
+    assert made.asked == [("bpf_lxc.o", used)]
+    after = Kernel()
+    run(node(tmp_path, "6.18"), seconds=9, ask=after.ask)
+    assert after.only == [used]
+
+
+def test_an_object_of_an_earlier_setting_is_not_kept(tmp_path: Path) -> None:
+    made = Node(tmp_path, "cil_from_container")
+    made.write("bpf_xdp.o", XDP)
+    assert made.keep() == {"bpf_lxc.o": {"cil_from_container"}}
+    assert kept(made.host).left_out == ("1 objects that the CNI does not use",)
+
+
+def test_an_object_that_only_shares_a_name_with_one_in_use_is_not_kept(tmp_path: Path) -> None:
+    made = Node(tmp_path, "cil_from_container", "drop_00")
+    made.write("bpf_lxc.o", LXC.replace(b"tail_00", b"drop_00"))
+    made.write("bpf_alignchecker.o", HOST.replace(b"cil_from_test", b"drop_00\0\0\0\0\0\0"))
+    assert made.keep() == {"bpf_lxc.o": {"cil_from_container", "drop_00"}}
+
+
+def test_a_program_that_is_used_from_now_on_is_tried_and_a_known_one_is_not(
+    tmp_path: Path,
+) -> None:
+    made = Node(tmp_path, "cil_from_container", "tail_00")
+    made.keep()
+    made.loaded = made.loaded[:1]
+    assert made.keep() == {"bpf_lxc.o": {"cil_from_container"}}
+    assert len(made.asked) == 1
+    made.loaded.append(LoadedProgram(kind=3, name="tail_01", tag="00"))
+    used = {"cil_from_container", "tail_01"}
+    assert made.keep() == {"bpf_lxc.o": used}
+    assert made.asked[1:] == [("bpf_lxc.o", used)]
+
+
+def test_a_damaged_copy_is_replaced(tmp_path: Path) -> None:
+    made = Node(tmp_path, "cil_from_container")
+    made.keep()
+    (copy,) = made.host.path(object_store.FOLDER).iterdir()
+    copy.write_bytes(b"damage")
+    made.keep()
+    assert (copy.read_bytes(), len(made.asked)) == (LXC, 1)
+
+
+def test_on_a_drained_node_the_programs_of_pods_stay_known(tmp_path: Path) -> None:
+    made = Node(tmp_path, "cil_from_container")
+    made.keep()
+    made.loaded = []
+    assert made.keep() == {"bpf_lxc.o": {"cil_from_container"}}
+
+
+@pytest.mark.parametrize("content", [b"", LXC[:2000], None])
+def test_a_good_copy_outlives_what_the_agent_is_just_compiling(
+    tmp_path: Path, content: bytes | None
+) -> None:
+    made = Node(tmp_path, "cil_from_container")
+    made.keep()
+    seen = kept(made.host).seen
+    if content is None:
+        (tmp_path / STATE / "bpf_lxc.o").unlink()
+        made.write("bpf_host.o", HOST)
+    else:
+        made.write("bpf_lxc.o", content)
+    assert made.keep()["bpf_lxc.o"] == {"cil_from_container"}
+    assert (kept(made.host).seen == seen) is (content is not None)
+    copies = {path.name for path in made.host.path(object_store.FOLDER).iterdir()}
+    assert copies == {one.digest for one in kept(made.host).objects}
+
+
+def test_the_objects_of_a_cni_that_is_gone_are_forgotten(tmp_path: Path) -> None:
+    made = Node(tmp_path, "cil_from_container")
+    made.keep()
+    made.loaded = []
+    (tmp_path / STATE / "bpf_lxc.o").unlink()
+    assert made.keep() == {}

@@ -1,0 +1,63 @@
+"""A rehearsal that is asked for by hand is one of the latest change."""
+
+import json
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from tests.fakes.folder import write
+from tests.unit.cli.shell import Shell
+from tests.unit.cli.test_refresh import PACKAGE_RUN, seen
+from tests.unit.report.shown import lines_of
+from trialboot.core.boot_set import Fingerprint
+from trialboot.core.errors import HostError
+from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
+from trialboot.features.rehearsal.command import code_of, rehearsal_screen
+from trialboot.features.rehearsal.rules.result import Rehearsal
+
+
+@pytest.mark.parametrize(("why", "waits"), [(NOT_LOOKED_AT, 60), (PACKAGE_RUN, 0)])
+def test_what_was_not_looked_at_is_not_rehearsed(shell: Shell, why: str, waits: int) -> None:
+    write(shell.root, "usr/bin/qemu-system-x86_64", "")
+    shell.knows(seen(outdated=why))
+    assert shell.run("rehearse") == HostError.exit_code
+    assert f"nothing was rehearsed: {why}" in shell.err
+    assert round(shell.clock.seconds) == waits
+
+
+def test_with_nothing_to_rehearse_json_is_still_json(shell: Shell) -> None:
+    def systemd(*words: Any, **_: Any) -> Any:
+        return {"Job": (0,), "Result": "success"}.get(words[-1])
+
+    write(shell.root, "usr/bin/qemu-system-x86_64", "")
+    shell.knows(seen())
+    assert shell.main(replace(shell.host, call=systemd), "rehearse", "--json") == 0
+    assert json.loads(shell.out) == {"format": 1, "release": None}
+
+
+def test_without_an_answer_it_is_told_what_is_refused_all_the_same() -> None:
+    found = Rehearsal(
+        fingerprint=Fingerprint("f"),
+        release="6.2",
+        programs="",
+        at="t",
+        initrd="junk",
+        unknown="busy",
+    )
+    assert code_of(found) == 1
+    assert lines_of(rehearsal_screen(found)) == [
+        "REFUSED: 6.2",
+        "result Not rehearsed: busy.",
+        "refused in a rehearsal its kernel could not use its initrd: junk",
+    ]
+
+
+def test_progress_is_shown_while_the_unit_runs(shell: Shell) -> None:
+    def systemd(*words: Any, **_: Any) -> Any:
+        return {"Job": (int(shell.clock.seconds < 3),), "Result": "success"}.get(words[-1])
+
+    write(shell.root, "usr/bin/qemu-system-x86_64", "")
+    shell.knows(seen())
+    assert shell.main(replace(shell.host, call=systemd), "rehearse") == 0
+    assert shell.err.startswith("0:00  rehearsing in a small virtual machine")

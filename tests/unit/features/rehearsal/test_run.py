@@ -1,0 +1,304 @@
+"""Rehearsals on a folder: the guests' serial ports are files that the tests write."""
+
+import json
+import re
+import sys
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from tests.unit.boot_hosts import BootHost
+from tests.unit.core.verify.samples import boot_set
+from trialboot.core.boot_set import Fingerprint
+from trialboot.core.candidate import Candidate
+from trialboot.core.errors import HostError
+from trialboot.core.facts import BootId, EntryId, Unknown
+from trialboot.core.gate.board import Asked, Entry, Permission
+from trialboot.core.nextboot.change import Change, Kind
+from trialboot.core.record import plain
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.values import Choice
+from trialboot.core.words import Answer, Risk, Said
+from trialboot.features.load_test import object_store
+from trialboot.features.load_test.rules.result import (
+    Accepted,
+    KeptObject,
+    LoadTest,
+    Manifest,
+    Tried,
+)
+from trialboot.features.load_test.rules.result import RefusedProgram as RefusedByVerifier
+from trialboot.features.rehearsal.guest.image import Contents, write_image
+from trialboot.features.rehearsal.last_result import RECORD, can_rehearse, read_rehearsed
+from trialboot.features.rehearsal.rules.guest import FOLDER, Guest, Needs, Plan, Report
+from trialboot.features.rehearsal.rules.result import LostProgram, Rehearsal
+from trialboot.features.rehearsal.rules.root_disk import RootDisk
+from trialboot.features.rehearsal.run import read_root_disk, rehearse
+from trialboot.writers import store
+
+OLD, NEW = "6.12-old", "7.2-new"
+MENU = "".join(
+    f"menuentry '{release}' $menuentry_id_option '{release}' {{\n"
+    f"  linux /boot/vmlinuz-{release} ro\n  initrd /boot/initrd.img-{release}\n}}\n"
+    for release in (NEW, OLD)
+)
+BOOT = BootId("b" * 32)
+Say = Callable[[Guest], str]
+
+
+def _choice(release: str) -> Choice:
+    return Choice(entry=EntryId(release), boot_set=replace(boot_set(release), release=release))
+
+
+OUTLOOK = Outlook(
+    taken_at="", boot=BOOT, running=_choice(OLD), wanted=_choice(NEW), next_entry=EntryId(NEW),
+    once_pending=False, changes=(), sentence="", protection=Unknown(""),
+)  # fmt: skip
+
+
+class Guests:
+    """Starts of the virtual machine, each with what it wrote."""
+
+    def __init__(self, host: BootHost) -> None:
+        self.host = host
+        self.refusing = ""
+        self.silent = 0
+        self.complaining: tuple[str, ...] = ()
+        """Kernels that complain of their own initrd."""
+        self.mute = ""
+        """A kernel that says nothing of its own initrd."""
+        self.started: list[Guest] = []
+
+    def run(self, guest: Guest) -> None:
+        self.started.append(guest)
+        if self.silent:
+            self.silent -= 1
+            return
+        if self.mute and self.mute in guest.initrd:
+            return
+        complains = any(name in guest.initrd for name in self.complaining)
+        refusal = "Initramfs unpacking failed: Decoding failed"
+        words = refusal if complains else "Unable to mount root fs"
+        self.host.write(f"{FOLDER}/console", f"[ 1.0] {words}\n")
+        image = self.host.root / guest.initrd.lstrip("/")
+        nonce = re.search(rb'"nonce": "(\w+)"', image.read_bytes())
+        if nonce:  # the kernel's own initrd has no plan
+            refuses = self.refusing and self.refusing in guest.kernel
+            report = Report(nonce=nonce[1].decode(), test=_test(refuses=bool(refuses)))
+            self.host.write(f"{FOLDER}/result", json.dumps(plain(report)) + "\n")
+
+    @property
+    def kernels(self) -> list[str]:
+        return [guest.kernel.rpartition("-")[2] for guest in self.started]
+
+
+def _test(*, refuses: bool) -> LoadTest:
+    refused = RefusedByVerifier(program="cil_sock", error="EINVAL", log=("no",))
+    tried = Tried(name="sock.o", digest="d", result=refused if refuses else Accepted())
+    return LoadTest(boot=BOOT, release=NEW, objects=(tried,))
+
+
+@pytest.fixture
+def host(tmp_path: Path) -> BootHost:
+    made = BootHost(tmp_path)
+    made.kernels(OLD, NEW)
+    made.write("/boot/grub/grub.cfg", MENU)
+    made.write("/proc/meminfo", "MemAvailable: 9000000 kB\n")
+    kept = KeptObject(name="sock.o", digest="d", size=1, shipped=False, control=Accepted())
+    manifest = Manifest(boot=BOOT, release=OLD, version="", seen="cni-1", objects=(kept,))
+    store.save(made.host, object_store.MANIFEST, manifest)
+    object.__setattr__(made, "host", replace(made.host, run=_run))
+    return made
+
+
+def _run(command: list[str], **_options: object) -> str:
+    """Answer for Python, which names its modules, and for ldconfig."""
+    return "" if command[0] == "ldconfig" else f"{sys.prefix}/no-module.py\n"
+
+
+@pytest.fixture
+def guests(host: BootHost) -> Guests:
+    return Guests(host)
+
+
+def _rehearse(guests: Guests, outlook: Outlook = OUTLOOK) -> Rehearsal:
+    found = rehearse(guests.host.host, outlook, guests.run, lambda _release: Needs())
+    assert found
+    return found
+
+
+def test_a_kernel_that_takes_all_is_asked_once_and_nothing_is_left(guests: Guests) -> None:
+    found = _rehearse(guests)
+    assert (found.release, found.programs, found.taken, found.unknown) == (NEW, "cni-1", 1, "")
+    assert guests.kernels == ["new", "new"]  # with its own initrd, and with ours
+    assert not guests.host.host.exists(FOLDER)
+
+
+def test_after_a_refusal_it_is_asked_again_and_then_the_running_kernel(guests: Guests) -> None:
+    guests.refusing = "new"
+    found = _rehearse(guests)
+    assert [each.program for each in found.refused] == ["cil_sock"]
+    assert sorted(guests.kernels[1:]) == ["new", "new", "old"]
+
+
+def test_a_guest_that_says_nothing_is_started_three_times_and_refuses_nothing(
+    guests: Guests,
+) -> None:
+    guests.silent = 99
+    found = _rehearse(guests)
+    assert "did not finish: no console output" in found.unknown
+    assert len(guests.started) == 4
+
+
+def test_where_kvm_cannot_run_a_guest_the_processor_is_emulated(guests: Guests) -> None:
+    guests.host.write("/dev/kvm")
+    guests.host.write("/run/trialboot/any")
+    guests.silent = 1
+    found = _rehearse(guests)
+    assert found.taken == 1
+    assert [guest.native for guest in guests.started] == [True, False, False]
+
+
+@pytest.mark.parametrize(
+    ("complaining", "mute", "why"),
+    [((NEW,), "", "Decoding failed"), ((OLD, NEW), "", ""), ((), "", ""), ((NEW,), OLD, "")],
+    ids=["the next one alone", "both", "none", "the next one, and no answer of the running one"],
+)
+def test_an_initrd_counts_as_damaged_only_if_the_running_kernel_can_use_its_own(
+    guests: Guests, complaining: tuple[str, ...], mute: str, why: str
+) -> None:
+    guests.complaining, guests.mute = complaining, mute
+    assert _rehearse(guests).initrd == why
+
+
+@pytest.mark.parametrize("library", ["libbpf.so.1", "libbpf.so.0"])
+def test_the_guest_gets_the_libbpf_that_this_host_has(host: BootHost, library: str) -> None:
+    """Ubuntu 22.04 has only libbpf.so.0."""
+    host.write(f"/usr/lib/{library}", "the library")
+    cache = f"\t{library} (libc6,{host.host.architecture.linker}) => /usr/lib/{library}\n"
+    door = replace(host.host, run=lambda argv: cache if argv[0] == "ldconfig" else _run(argv))
+    write_image(door, "/image", Contents(plan=Plan(nonce="", seconds=0), files={}))
+    assert b"the library" in door.path("/image").read_bytes()
+
+
+def test_several_initrds_are_joined_as_grub_does_it(guests: Guests) -> None:
+    guests.host.write("/boot/microcode.img", "odd")
+    guests.host.write(
+        "/boot/grub/grub.cfg", MENU.replace("initrd /", "initrd /boot/microcode.img /")
+    )
+    joined = []
+
+    def run(guest: Guest) -> None:
+        joined.append(guests.host.host.path(guest.initrd).read_bytes())
+        guests.run(guest)
+
+    rehearse(guests.host.host, OUTLOOK, run, lambda _release: Needs())
+    assert f"odd\0initrd {NEW}".encode() in joined
+
+
+def test_a_kernel_whose_initrd_is_missing_is_not_asked(guests: Guests) -> None:
+    (guests.host.root / f"boot/initrd.img-{NEW}").unlink()
+    found = _rehearse(guests)
+    assert "is missing: GRUB would load none" in found.unknown
+    assert guests.kernels == []
+
+
+def test_an_initrd_is_to_find_a_root_like_that_of_this_host(host: BootHost) -> None:
+    """It lies on an array of two disks: the machine gets one on a controller like theirs."""
+    host.write("/proc/self/mountinfo", "22 1 9:0 / / rw,relatime shared:1 - ext4 /dev/md0 rw\n")
+    host.write("/run/udev/data/b9:0", "E:ID_FS_TYPE=ext4\nE:ID_FS_UUID=1-2\nE:ID_FS_LABEL=top\n")
+    array = host.root / "sys/devices/virtual/block/md0"
+    for number, name in enumerate(("sda", "sdb")):
+        disk = f"/sys/devices/pci0/0000:00:1f.2/ata{number}/0:0:0:0/block/{name}"
+        host.write(f"{disk}/{name}1/dev", f"8:{16 * number + 1}\n")
+        host.write(f"{disk}/{name}1/partition", "1\n")
+        _link(host, f"{disk}/../../driver", "/sys/bus/scsi/drivers/sd")
+        _link(host, f"/sys/dev/block/8:{16 * number + 1}", f"{disk}/{name}1")
+        _link(host, f"{array.relative_to(host.root)}/md/dev-{name}1/block", f"{disk}/{name}1")
+        host.write(f"/{array.relative_to(host.root)}/md/dev-{name}1/state", "in_sync\n")
+    host.write(f"/{array.relative_to(host.root)}/md/metadata_version", "1.2\n")
+    host.write(f"/{array.relative_to(host.root)}/md/level", "raid1\n")
+    _link(host, "/sys/devices/pci0/0000:00:1f.2/driver", "/sys/bus/pci/drivers/ahci")
+    _link(host, "/sys/dev/block/9:0", str(array.relative_to(host.root)))
+    assert read_root_disk(host.host, "root=UUID=1-2 ro") == Unknown("mke2fs is not installed")
+    host.write("/usr/sbin/mke2fs")
+    assert read_root_disk(host.host, "root=UUID=1-2 ro") == RootDisk(
+        root="UUID=1-2", uuid="1-2", label="top", driver="ahci"
+    )
+
+
+def _link(host: BootHost, path: str, target: str) -> None:
+    """Make a symbolic link below the host's folder."""
+    place = host.root / path.lstrip("/")
+    place.parent.mkdir(parents=True, exist_ok=True)
+    place.symlink_to(host.root / target.lstrip("/"))
+
+
+def test_where_nothing_changes_nothing_is_asked(guests: Guests) -> None:
+    unchanged = replace(OUTLOOK, wanted=OUTLOOK.running)
+    assert rehearse(guests.host.host, unchanged, guests.run, lambda _release: Needs()) is None
+    with pytest.raises(HostError, match="not known: no menu"):
+        _rehearse(guests, replace(OUTLOOK, wanted=Unknown("no menu")))
+    assert guests.started == []
+
+
+def test_a_busy_host_and_an_entry_that_is_gone_give_no_answer(guests: Guests) -> None:
+    gone = replace(_choice(NEW), entry=EntryId("gone"))
+    found = _rehearse(guests, replace(OUTLOOK, wanted=gone))
+    assert found.unknown == "the boot menu has no entry «gone»"
+    guests.host.write("/proc/meminfo", "MemAvailable: 9000 kB\n")
+    found = _rehearse(guests)
+    assert found.unknown.startswith("less than 2 GiB")
+    assert guests.started == []
+
+
+# --- what the next snapshot reads of it ---------------------------------------------------------
+
+WANTED = Fingerprint("f" * 64)
+ROW = Change(
+    kind=Kind.KERNEL_SWITCHED, area=Kind.KERNEL_SWITCHED.area, subject="release", before=OLD,
+    after=NEW,
+)  # fmt: skip
+SHOWN = Rehearsal(
+    fingerprint=WANTED, release=NEW, programs="cni-1", at="2026-01-01T12:00:00Z", taken=1
+)
+CANDIDATE = Candidate(parts=("kernel",), like="c")
+
+
+def test_a_change_is_to_be_rehearsed_where_qemu_is_installed(host: BootHost) -> None:
+    assert not can_rehearse(host.host)
+    assert not read_rehearsed(host.host, WANTED, (ROW,), None).is_due
+    host.write("/usr/bin/qemu-system-x86_64")
+    found = read_rehearsed(host.host, WANTED, (ROW,), None)
+    assert (found.is_due, found.rows, found.sentence) == (True, (ROW,), "")
+    only_settings = read_rehearsed(host.host, WANTED, (ROW,), None, runs=WANTED)
+    assert not only_settings.is_due, "else it would begin again each minute"
+    host.write("/etc/trialboot/trialboot.toml", "rehearsal.enabled = false")
+    assert not can_rehearse(host.host)
+    host.write("/etc/trialboot/trialboot.toml", "nonsense")
+    assert not can_rehearse(host.host)
+
+
+def test_what_it_has_shown_stands_until_the_cni_has_other_programs(host: BootHost) -> None:
+    host.write("/usr/bin/qemu-system-x86_64")
+    store.save(host.host, RECORD, SHOWN)
+    found = read_rehearsed(host.host, WANTED, (ROW,), None)
+    assert (found.is_due, found.taken_with) == (False, "cni-1")
+    assert found.sentence == f"Rehearsed: {NEW} takes 1 object of the CNI."
+    store.save(host.host, RECORD, replace(SHOWN, programs="cni-0"))
+    assert read_rehearsed(host.host, WANTED, (ROW,), None).is_due
+    assert read_rehearsed(host.host, Fingerprint("other"), (ROW,), None).sentence == ""
+
+
+def test_a_proof_of_a_node_alike_lifts_what_is_compiled_here(host: BootHost) -> None:
+    refused = LostProgram(name="sock.o", program="cil_sock", why="EINVAL: no", shipped=False)
+    store.save(host.host, RECORD, replace(SHOWN, refused=(refused,)))
+    (row, _) = read_rehearsed(host.host, WANTED, (ROW,), CANDIDATE).rows
+    assert row.risk is Risk.DANGER
+    entry = Entry(node="node-b", said=Said.SOUND, at="", candidate=CANDIDATE)
+    permission = Permission(answer=Answer.GO, why="")
+    store.save(host.host, store.ASKED, Asked(at="", permission=permission, entries=(entry,)))
+    rows = read_rehearsed(host.host, WANTED, (ROW,), CANDIDATE).rows
+    assert {each.risk for each in rows} == {Risk.CAUTION}

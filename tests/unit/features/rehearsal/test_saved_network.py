@@ -1,0 +1,95 @@
+"""Tools are asked what they save; one that would load its part of the kernel is not."""
+
+from collections.abc import Sequence
+from pathlib import Path
+
+import pytest
+
+from tests.fakes.folder import folder_host, write
+from trialboot.core.errors import HostError
+from trialboot.core.facts import Unknown
+from trialboot.features.rehearsal.rules.network_needs import Saved
+from trialboot.features.rehearsal.saved_network import read_saved
+
+ALL = (
+    "ip",
+    "iptables-nft-save",
+    "ip6tables-nft-save",
+    "iptables-legacy-save",
+    "nft",
+    "ipset",
+    "ipvsadm",
+)
+LISTS = {
+    "iptables-nft-save": "*nat\nCOMMIT\n",
+    "nft list tables": "table ip nat\ntable inet host\n",
+    "nft --stateless --terse list table inet host": "table inet host {\n}\n",
+}
+
+
+def _node(root: Path, *tools: str, modules: str | None = "") -> None:
+    for tool in tools:
+        write(root, f"usr/sbin/{tool}")
+    if modules is not None:
+        write(root, "proc/modules", modules)
+
+
+def _answer(command: Sequence[str], **_options: float) -> str:
+    return LISTS.get(" ".join(command), f"said by {command[0]}")
+
+
+def _subjects(root: Path) -> Saved:
+    return read_saved(folder_host(root, run=_answer))
+
+
+def test_a_kernel_without_rule_sets_is_only_asked_for_links_and_rules(tmp_path: Path) -> None:
+    _node(tmp_path, *ALL)
+    assert list(_subjects(tmp_path)) == ["links", "rules", "rules of IPv6"]
+
+
+def test_what_the_kernel_has_is_saved(tmp_path: Path) -> None:
+    _node(tmp_path, *ALL)
+    for module in ("nf_tables", "ip_set"):
+        write(tmp_path, f"sys/module/{module}/refcnt")
+    write(tmp_path, "proc/net/ip_tables_names", "nat\n")
+    write(tmp_path, "proc/net/ip_vs")
+    assert _subjects(tmp_path) == {
+        "links": "said by ip",
+        "rules": "said by ip",
+        "rules of IPv6": "said by ip",
+        "iptables-nft": "*nat\nCOMMIT\n",
+        "ip6tables-nft": "said by ip6tables-nft-save",
+        "iptables-legacy": "said by iptables-legacy-save",
+        "ipset": "said by ipset",
+        "ipvsadm": "said by ipvsadm",
+        "nft": "table inet host {\n}\n",
+    }
+
+
+def test_what_is_built_in_counts(tmp_path: Path) -> None:
+    _node(tmp_path, "ipset", "nft")
+    write(tmp_path, "proc/sys/kernel/osrelease", "6.1\n")
+    write(tmp_path, "lib/modules/6.1/modules.builtin", "kernel/net/netfilter/ipset/ip_set.ko\n")
+    assert list(_subjects(tmp_path)) == ["ipset"]
+
+
+def test_without_modules_nothing_can_be_loaded_by_asking(tmp_path: Path) -> None:
+    _node(tmp_path, "ipset", "nft", modules=None)
+    assert list(_subjects(tmp_path)) == ["ipset", "nft"]
+
+
+@pytest.mark.parametrize(
+    ("broken", "subject"),
+    [("ipset save", "ipset"), ("nft list tables", "nft"), ("table inet host", "nft")],
+)
+def test_a_tool_that_fails_is_not_one_that_has_nothing_to_say(
+    tmp_path: Path, broken: str, subject: str
+) -> None:
+    _node(tmp_path, "ipset", "nft", modules=None)
+
+    def answer(command: Sequence[str], **_options: float) -> str:
+        if " ".join(command).endswith(broken):
+            raise HostError("it hangs")
+        return _answer(command)
+
+    assert read_saved(folder_host(tmp_path, run=answer))[subject] == Unknown("it hangs")

@@ -1,0 +1,87 @@
+"""The record of how boots ended, from the files of a host to the screens."""
+
+from pathlib import Path
+
+import pytest
+
+from tests.fakes.folder import NOON, folder_host, write
+from tests.unit.report.shown import why
+from tests.unit.report.test_state import state
+from trialboot.core.facts import Keepers
+from trialboot.core.trial.boot_end import Ends
+from trialboot.core.trial.values import Trial
+from trialboot.features.history.command import end_lines
+from trialboot.nextboot.boot_ends import UPTIMES, record_ends
+from trialboot.readers.crashes import read_keepers
+from trialboot.report.crashes import crashes_of
+from trialboot.writers import store
+
+PANIC = "Kernel panic - not syncing: Fatal exception"
+LOG = f"<0>[ 9.1] {PANIC}\n"
+
+
+def boot(root: Path, name: str) -> Ends:
+    """Start a boot as trialboot-take.service does, and record the ends before it."""
+    write(root, "/proc/sys/kernel/random/boot_id", name)
+    write(root, f"{UPTIMES}/{name}.up", "7.0\n")
+    host = folder_host(root)
+    record_ends(host, Trial())
+    ends = store.load_ends(host)
+    assert ends
+    return ends
+
+
+@pytest.mark.parametrize(
+    ("path", "content", "how"),
+    [
+        ("/var/lib/systemd/pstore/1767/001/dmesg.txt", LOG, "panic"),
+        ("/sys/fs/pstore/dmesg-ramoops-0", LOG, "panic"),
+        ("/var/crash/202601011200/dmesg.202601011200", "BUG: oops", "panic"),
+        ("/var/crash/127.0.0.1-2026-01-01/vmcore-dmesg.txt", LOG, "panic"),
+        ("/sys/fs/pstore/dmesg-ramoops-0", "BUG: an oops that was survived", "unknown"),
+        ("/sys/fs/pstore/dmesg-ramoops-0/folder", LOG, "unknown"),
+        ("/sys/class/watchdog/watchdog0/bootstatus", "32\n", "watchdog"),
+        ("/sys/class/watchdog/watchdog0/bootstatus", "16\n", "unknown"),
+        ("/sys/class/watchdog/watchdog0/bootstatus", "", "unknown"),
+    ],
+)
+def test_evidence_decides_how_a_boot_ended(
+    tmp_path: Path, path: str, content: str, how: str
+) -> None:
+    boot(tmp_path, "a")
+    write(tmp_path, path, content)
+    assert [str(end.how) for end in boot(tmp_path, "b").ends] == [how]
+
+
+def test_shutdown_is_recorded_once_and_its_file_is_deleted(tmp_path: Path) -> None:
+    boot(tmp_path, "a")
+    folder = folder_host(tmp_path).path(UPTIMES)
+    (folder / "a.up").rename(folder / "a.down")
+    ends = boot(tmp_path, "b")
+    assert [(end.boot, str(end.how)) for end in ends.ends] == [("a", "orderly")]
+    assert [path.name for path in folder.iterdir()] == ["b.up"]
+    write(tmp_path, "/sys/fs/pstore/dmesg-ramoops-0", LOG)
+    assert boot(tmp_path, "b") == ends
+
+
+def test_log_that_is_archived_again_is_one_panic_on_the_screens(tmp_path: Path) -> None:
+    boot(tmp_path, "a")
+    for name in "bc":
+        write(tmp_path, "/var/lib/systemd/pstore/dmesg-ramoops-0", LOG)
+        ends = boot(tmp_path, name)
+    assert crashes_of(ends)["by_release"] == {"7.0": 1}
+    lines = why(state(Trial(), ends=ends))
+    assert lines[2:4] == ["last crash a panic of 7.0, 01-01 12:00 UTC", PANIC]
+    assert end_lines(ends.ends, NOON)[1:] == [
+        "Of the last 2 boots, 0 ended with a shutdown; the others:",
+        "  01-01 12:00  a     7.0  panic",
+        "  01-01 12:00  b     7.0  unknown",
+    ]
+
+
+def test_pstore_without_a_backend_keeps_nothing(tmp_path: Path) -> None:
+    write(tmp_path, "/sys/module/pstore/parameters/backend", "(null)\n")
+    assert read_keepers(folder_host(tmp_path)) == Keepers()
+    write(tmp_path, "/sys/module/pstore/parameters/backend", "erst\n")
+    write(tmp_path, "/sys/kernel/kexec_crash_loaded", "1\n")
+    assert read_keepers(folder_host(tmp_path)) == Keepers(pstore="erst", kdump=True)

@@ -1,0 +1,50 @@
+"""Cilium's list of nodes, in the form in which Go encodes its type `Node`."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from tests.fakes.folder import folder_host, write
+from trialboot.core.facts import Unknown
+from trialboot.core.verify.peers import Peer
+from trialboot.readers.cilium_nodes import PATH, parse_nodes, read_cilium_nodes
+
+
+def test_a_node_has_its_router_and_health_addresses_but_not_its_own(tmp_path: Path) -> None:
+    addresses = [
+        {"Type": "InternalIP", "IP": "10.0.2.13"},
+        {"Type": "CiliumInternalIP", "IP": "10.244.1.80"},
+    ]
+    nodes = [
+        {
+            "Name": "n2",
+            "IPAddresses": addresses,
+            "IPv4AllocCIDR": {"IP": "10.244.1.0", "Mask": "////AA=="},
+            "IPv4HealthIP": "10.244.1.7",
+            "IPv6HealthIP": "",
+            "Labels": {"kubernetes.io/os": "linux"},
+        },
+        {"Name": "joining", "IPAddresses": None, "IPv4HealthIP": None},
+    ]
+    write(tmp_path, PATH, json.dumps(nodes))
+    assert read_cilium_nodes(folder_host(tmp_path)) == (
+        Peer(name="n2", addresses=("10.244.1.80", "10.244.1.7")),
+        Peer(name="joining", addresses=()),
+    )
+
+
+def test_a_host_without_the_file_has_no_nodes(tmp_path: Path) -> None:
+    assert read_cilium_nodes(folder_host(tmp_path)) == ()
+
+
+def test_a_file_that_cannot_be_read_is_unknown(tmp_path: Path) -> None:
+    write(tmp_path, f"{PATH}/inside")
+    assert read_cilium_nodes(folder_host(tmp_path)) == Unknown(f"{PATH}: it is not a regular file")
+
+
+@pytest.mark.parametrize(
+    "raw", [b"", b"\xff", b"7", b"[7]", b"[{}]", b'[{"Name": "n", "IPAddresses": [7]}]']
+)
+def test_other_content_is_unknown(raw: bytes) -> None:
+    assert parse_nodes(raw) == Unknown(f"{PATH}: not a list of nodes")

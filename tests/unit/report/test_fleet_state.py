@@ -1,0 +1,74 @@
+"""What tools read of the fleet: the answer, and what nodes say, the worst first."""
+
+from dataclasses import replace
+
+from tests.unit.features.fleet.rules.samples import NEW, at, says
+from trialboot.core.gate.board import Asked, Permission
+from trialboot.core.words import Answer, Said
+from trialboot.report.fleet_state import MAX_ENTRIES, fleet_of
+
+FAILED = replace(says("worker-9", Said.WORSE, 3), why="no network")
+ASKED = Asked(
+    at=at(7),
+    permission=Permission(answer=Answer.FAILED, why="it failed on worker-9: no network"),
+    fingerprint="f" * 64,
+    candidate=NEW,
+    entries=(says("worker-1", Said.SOUND), says("worker-2", Said.TRYING), FAILED),
+)
+
+
+def test_the_answer_comes_with_what_the_others_say() -> None:
+    state = fleet_of(ASKED)
+    assert state is not None
+    said = [(entry["node"], entry["says"]) for entry in state.pop("entries")]
+    assert said == [("worker-9", "worse"), ("worker-2", "trying"), ("worker-1", "sound")]
+    assert state == {
+        "at": "2026-01-01T00:07:00Z",
+        "answer": "failed",
+        "why": "it failed on worker-9: no network",
+        "fingerprint": "f" * 64,
+        "changes": ["kernel 2"],
+        "like": "ice",
+        "counts": {"worse": 1, "refused": 0, "trying": 1, "next": 0, "sound": 1},
+        "trying_since": "2026-01-01T00:00:00Z",
+        "mistakes": [],
+        "return_waits": "",
+        "must_reserve": False,
+        "reserved_at": None,
+    }
+
+
+def test_a_large_fleet_is_counted_and_not_listed() -> None:
+    proofs = tuple(says(f"worker-{number}", Said.SOUND) for number in range(1000, 6000))
+    state = fleet_of(replace(ASKED, entries=(*proofs, FAILED)))
+    assert state is not None
+    assert (len(state["entries"]), state["counts"]["sound"]) == (MAX_ENTRIES, 5000)
+    assert state["entries"][0]["node"] == "worker-9"
+
+
+def test_who_tries_the_longest_is_known_also_in_a_large_fleet() -> None:
+    failed = tuple(says(f"worker-{number}", Said.WORSE) for number in range(100, 130))
+    trying = (says("worker-1", Said.TRYING, 5), says("worker-2", Said.TRYING, 2))
+    state = fleet_of(replace(ASKED, entries=(*failed, *trying)))
+    assert state is not None
+    assert state["trying_since"] == at(2)
+    # On trial itself, the node waits for nobody.
+    own = fleet_of(replace(ASKED, fingerprint=None, entries=trying))
+    assert own is not None
+    assert own["trying_since"] is None
+
+
+def test_a_member_that_was_not_told_anything_has_no_answer() -> None:
+    state = fleet_of(None, is_member=True)
+    assert state is not None
+    assert (state["at"], state["answer"], state["entries"]) == (None, None, [])
+
+
+def test_silence_counts_from_the_end_of_an_unconfirmed_soak() -> None:
+    soaking = (replace(says("worker-1", Said.SOUND), soaking=True),)
+    states = (
+        fleet_of(replace(ASKED, at=at(minute), soak=soak, entries=soaking))
+        for minute, soak in ((29, 1800.0), (40, 1800.0), (40, 1e12))
+    )
+    found = [(each["trying_since"], each["entries"][0]["silent"]) for each in states if each]
+    assert found == [(None, False), (at(30), True), (None, False)]

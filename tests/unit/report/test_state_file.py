@@ -1,0 +1,74 @@
+"""The state file when nobody writes it any more."""
+
+from collections.abc import Sequence
+from datetime import datetime, timedelta, timezone
+from pathlib import Path
+
+import pytest
+
+from tests.fakes.folder import folder_host, write
+from trialboot.host.door import Host
+from trialboot.report.daemon_down import why_away
+from trialboot.report.state_file import age_lines
+
+WRITTEN = datetime(2026, 12, 1, 12, 0, tzinfo=timezone.utc)
+STATE = {"at": "2026-12-01T12:00:00Z", "boot": ""}
+
+
+def host_after(root: Path, age: timedelta) -> Host:
+    return folder_host(root, now=lambda: WRITTEN + age)
+
+
+@pytest.mark.parametrize(
+    ("age", "words"),
+    [
+        (timedelta(seconds=-5), "less than a minute"),
+        (timedelta(seconds=70), "1 minute"),
+        (timedelta(minutes=90), "90 minutes"),
+        (timedelta(hours=30), "30 hours"),
+        (timedelta(days=9), "9 days"),
+    ],
+)
+@pytest.mark.parametrize("place", ["system.slice", "unified/system.slice"])
+def test_a_dead_daemon_is_told_first(
+    tmp_path: Path, place: str, age: timedelta, words: str
+) -> None:
+    (tmp_path / "sys/fs/cgroup" / place).mkdir(parents=True)
+    assert age_lines(host_after(tmp_path, age), STATE) == [
+        f"trialbootd does not run: this is {words} old.",
+        "to do: «systemctl start trialbootd»; why: «journalctl -u trialbootd»",
+        "",
+    ]
+
+
+@pytest.mark.parametrize(("job", "state"), [("4711", "inactive"), ("", "active")])
+def test_while_the_host_goes_down_nobody_is_told_to_start_the_daemon(
+    tmp_path: Path, job: str, state: str
+) -> None:
+    def run(argv: Sequence[str], **_: object) -> str:
+        assert argv[-1] == "shutdown.target"
+        return f"{job if '--property=Job' in argv else state}\n"
+
+    (tmp_path / "sys/fs/cgroup/system.slice").mkdir(parents=True)
+    host = folder_host(tmp_path, run=run, now=lambda: WRITTEN)
+    ended = "trialbootd has ended, as this host is shutting down"
+    assert age_lines(host, STATE) == [f"{ended}. This is less than a minute old.", ""]
+    assert why_away(host) == ended
+
+
+def test_a_daemon_that_runs_is_not_mentioned(tmp_path: Path) -> None:
+    host = host_after(tmp_path, timedelta(days=9))
+    assert age_lines(host, STATE) == []  # no systemd that we know
+    (tmp_path / "sys/fs/cgroup/system.slice/trialbootd.service").mkdir(parents=True)
+    assert age_lines(host, STATE) == []
+
+
+def test_what_a_daemon_knew_in_the_last_boot_is_called_that(tmp_path: Path) -> None:
+    host = host_after(tmp_path, timedelta())
+    write(tmp_path, "/proc/sys/kernel/random/boot_id", "boot-2\n")
+    assert age_lines(host, {**STATE, "boot": "boot-1"}) == [
+        "trialbootd has not looked at this boot yet: this is the state of the previous one.",
+        "",
+    ]
+    assert age_lines(host, {**STATE, "boot": "boot-2"}) == []
+    assert age_lines(host, {**STATE, "boot": ""}) == []

@@ -1,0 +1,210 @@
+"""Tests single rows of `trialboot status`. Whole screens are in tests/unit/screens."""
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from tests.unit.report.shown import status
+from tests.unit.report.test_state import (
+    AT,
+    GOOD,
+    GOOD_SHOWN,
+    NEW,
+    PROVEN,
+    WHOSE,
+    WISH,
+    condemned,
+    outlook,
+    state,
+    trial,
+)
+from trialboot.core.gate.board import Asked, Permission
+from trialboot.core.trial.values import Choice
+from trialboot.core.verify.check_name import CheckName
+from trialboot.core.verify.verdict import Verdict
+from trialboot.core.words import Answer, Outcome, Phase
+from trialboot.report.layout import Style, render
+from trialboot.report.progress import VerifyProgress
+from trialboot.report.status_screen import status_screen
+from trialboot.writers.store import Delivered
+
+OURS = Delivered(desired=WISH, cordoned=True, foreign=False)
+ON_TRIAL = state(trial(Phase.TRIAL, running=NEW, candidate=NEW), delivered=OURS)
+
+
+@pytest.mark.parametrize(
+    ("other", "line"),
+    [
+        ({"waiting": True}, "waiting for the API server to confirm the state of this boot"),
+        (
+            {"waiting": True, "delivered": OURS},
+            "waiting for the API server to confirm the uncordon",
+        ),
+        ({"delivered": replace(OURS, foreign=True, whose="cordoned by ann")}, "cordoned by ann"),
+        ({"delivered": replace(OURS, foreign=True)}, "cordoned by somebody else; left alone"),
+        ({"delivered": replace(OURS, cordoned=False)}, "not cordoned"),
+    ],
+)
+def test_cluster_row_names_the_cordon(other: dict[str, Any], line: str) -> None:
+    assert f"cluster {line}" in status(state(trial(Phase.STEADY), **other))
+
+
+def test_foreign_cordon_has_the_time_it_was_seen() -> None:
+    foreign = replace(OURS, foreign=True, whose=WHOSE)
+    found = state(trial(Phase.STEADY), delivered=foreign, node_seen_at="2026-12-22T12:05:10Z")
+    assert "seen 12-22 12:05 UTC" in status(found)
+
+
+def test_missing_known_good_says_which_boot_becomes_it() -> None:
+    fresh = trial(Phase.STEADY, known_good=None, pinned=False)
+    this = "known-good none yet: this boot becomes it when its checks next pass"
+    assert this in status(state(fresh))
+    following = "known-good none yet: the next boot becomes it if its checks pass"
+    assert following in status(state(replace(fresh, running=None)))
+
+
+def test_known_good_that_is_not_pinned_is_marked() -> None:
+    assert "known-good 6.1-good, not pinned" in status(state(trial(Phase.STEADY, pinned=False)))
+
+
+def test_two_boot_sets_of_one_release_are_shown_with_fingerprints() -> None:
+    twin = replace(NEW, boot_set=replace(NEW.boot_set, release=GOOD.boot_set.release))
+    lines = status(state(trial(Phase.TRIAL, running=twin, candidate=twin)))
+    assert lines[0] == "ON TRIAL: the changed 6.1-good is being checked"
+    assert lines[2] == f"known-good {GOOD_SHOWN}"
+
+
+def test_worse_node_is_to_be_repaired_before_a_trial() -> None:
+    judged = Verdict(outcome=Outcome.WORSE, reasons=("testcni.service is inactive",))
+    lines = status(state(trial(Phase.ARMED, candidate=NEW, judged=judged)))
+    assert lines[0].startswith("NEEDS YOU: ")
+    assert "To do: repair it before the reboot, or the change may be blamed" in lines
+
+
+def test_disarmed_host_waits_for_its_loader() -> None:
+    found = state(trial(Phase.ARMED, candidate=NEW), mode="observe")
+    assert status(found)[0] == "WAITING: the boot loader is being given back to this host"
+
+
+def test_trial_that_is_not_set_yet_advises_no_reboot() -> None:
+    why = "the boot loader is not set"
+    stuck = state(trial(Phase.ARMED, candidate=NEW), unfinished=True, against_reboot=(why,))
+    assert status(stuck)[0] == "WAITING: 6.1-new is to be tried"
+    assert status(stuck)[-1] == f"To do: no reboot yet: {why}"
+
+
+@pytest.mark.parametrize(
+    ("made", "word"),
+    [
+        (trial(Phase.STEADY, judged=PROVEN), "ATTENTION"),
+        (trial(Phase.CONDEMNED, candidate=NEW, condemned=condemned("r")), "WAITING"),
+    ],
+)
+def test_trouble_is_never_nothing_to_do(made: Any, word: str) -> None:
+    lines = status(state(made, trouble=("vault: the disk is full",)))
+    assert lines[0].startswith(f"{word}: ")
+    assert lines[-3:] == [
+        "trouble vault: the disk is full",
+        "To do: clear up the trouble, if it does not pass by itself",
+        "Run: journalctl -u trialbootd",
+    ]
+
+
+def test_verdict_that_is_being_renewed_is_marked() -> None:
+    judged = trial(Phase.STEADY, judged=PROVEN)
+    assert "verdict sound: 1 check passed" in status(state(judged))
+    assert "verdict sound: 1 check passed; checking again" in status(state(judged, verifying=True))
+
+
+@pytest.mark.parametrize(
+    ("answer", "headline"),
+    [
+        (Answer.WAIT, "WAITING: 6.1-new waits for this node's turn"),
+        (Answer.FAILED, "ATTENTION: 6.1-new failed on another node"),
+        (Answer.AWAY, "ATTENTION: 6.1-new waits, because the fleet is not reached"),
+    ],
+)
+def test_answer_of_the_fleet_decides_the_headline(answer: Answer, headline: str) -> None:
+    permission = Permission(answer=answer, why="w")
+    asked = Asked(at=AT, permission=permission, fingerprint=NEW.boot_set.fingerprint)
+    waiting = state(trial(Phase.ARMED, candidate=NEW), no_permission="w", asked=asked)
+    assert status(waiting)[0] == headline
+
+
+@pytest.mark.parametrize(
+    ("advice", "undo", "end"),
+    [
+        ("nothing: wait", "", ["Nothing to do: wait", "More: trialboot why"]),
+        (
+            "«dpkg -r a» undoes it",
+            "dpkg -r a",
+            ["To do: this command undoes it", "Run: dpkg -r a"],
+        ),
+        (
+            None,
+            "apt-get remove a",
+            ["To do: install a newer version of what failed", "More: trialboot why"],
+        ),
+    ],
+    ids=["kernel", "undo", "state of 0.3.0"],
+)
+def test_advice_after_a_rollback(advice: str | None, undo: str, end: list[str]) -> None:
+    found = state(trial(Phase.RECOVERED, condemned=condemned("r")))
+    found["brought"] = {"undo": undo, **({"advice": advice} if advice else {})}
+    assert status(found)[-2:] == end
+
+
+@pytest.mark.parametrize(
+    ("seconds", "answer", "headline", "row"),
+    [
+        (45, "fail", "ON TRIAL: 6.1-new gets its verdict within 9:15", "links wait r"),
+        (
+            134,
+            "fail",
+            "FAILING: 6.1-new rolls back within 7:46, unless it recovers",
+            "links FAIL r",
+        ),
+        (610, "fail", "FAILING: 6.1-new rolls back soon, unless it recovers", "links FAIL r"),
+        (134, "no_verdict", "ON TRIAL: 6.1-new gets its verdict within 7:46", "links open r"),
+        (134, "pass", "ON TRIAL: 6.1-new passes all checks so far", "links pass r"),
+    ],
+)
+def test_trial_shows_its_checks_and_time(
+    seconds: int, answer: str, headline: str, row: str
+) -> None:
+    lines = status(ON_TRIAL, VerifyProgress(seconds, 600, {"links": (answer, "r")}))
+    assert lines[0] == headline
+    assert row in lines
+
+
+@pytest.mark.parametrize("failing", range(7))
+def test_trial_with_every_check_fits_a_console(failing: int) -> None:
+    checks = {
+        str(name): ("fail", "long " * 40) if place < failing else ("pass", "")
+        for place, name in enumerate(CheckName)
+    }
+    lines = render(status_screen(ON_TRIAL, VerifyProgress(200, 600, checks)).blocks(), Style(80))
+    assert len(lines) < 24
+    assert sum("FAIL " in line for line in lines) == failing
+
+
+def test_boot_without_a_trial_only_names_the_awaited_checks() -> None:
+    progress = VerifyProgress(50, 600, {"links": ("pass", ""), "roles": ("fail", "r")})
+    assert "verdict none yet; waiting for roles" in status(state(trial(Phase.STEADY)), progress)
+
+
+@pytest.mark.parametrize(
+    ("boots", "rows"),
+    [
+        ((), ["kept entry never booted; 'trialboot drill' tries it"]),
+        ((NEW,), ["kept entry not booted yet with this known-good"]),
+        ((NEW, GOOD), []),
+    ],
+)
+def test_kept_entry_is_mentioned_until_it_has_booted(
+    boots: tuple[Choice, ...], rows: list[str]
+) -> None:
+    seen = outlook(kept_boots=tuple(each.boot_set.fingerprint for each in boots))
+    lines = status(state(trial(Phase.STEADY), outlook=seen))
+    assert [line for line in lines if line.startswith("kept entry")] == rows

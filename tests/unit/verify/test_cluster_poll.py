@@ -1,0 +1,140 @@
+"""A whole verification with an API server: what it learns, what it asks, and how a trial ends."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from tests.fakes import kubelet, pki
+from tests.fakes.apiserver import ApiServer
+from tests.unit.core.verify.nodes import FLANNEL
+from tests.unit.core.verify.stories import promise
+from tests.unit.workers.debian_host import BOOT, debian
+from trialboot.config import Config, Node, Prove
+from trialboot.core import facts
+from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.reboot_cordon import AHEAD
+from trialboot.core.trial.values import Comparison, Condemned, Decision, Trial
+from trialboot.core.verify.facts import Observation
+from trialboot.core.verify.verdict import Verdict
+from trialboot.core.words import Control, Outcome, Phase
+from trialboot.host.door import Host
+from trialboot.verify import cluster_poll, contract_store, verification
+from trialboot.writers import store
+
+NODE = replace(FLANNEL, gateways=())
+SEEN = Observation(network=replace(NODE.network, routes=()), cni=NODE.cni, modules=())
+"""Without routes and with pings off, no packet is sent for this network, which is only data."""
+CONFIG = Config(prove=Prove(pings=False))
+NOT_READY = {"type": "Ready", "status": "False", "message": "container runtime is down"}
+
+
+@pytest.fixture(scope="module")
+def keys(tmp_path_factory: pytest.TempPathFactory) -> pki.PKI:
+    return pki.make(tmp_path_factory.mktemp("pki"))
+
+
+@pytest.fixture
+def server(keys: pki.PKI) -> Iterator[ApiServer]:
+    with ApiServer(keys) as api_server:
+        api_server.add_node("node-a")
+        api_server.cluster.report_boot("node-a", BOOT)
+        api_server.cluster.set_dns("10.96.0.10", "10.244.2.5")
+        yield api_server
+
+
+@pytest.fixture
+def host(tmp_path: Path, keys: pki.PKI, server: ApiServer) -> Host:
+    made = debian(tmp_path).host
+    kubelet.install(tmp_path, keys, server.url)
+    store.save(made, store.CONTRACTS, (promise(replace(NODE, routes=())),))
+    return made
+
+
+def verify(host: Host, config: Config = CONFIG) -> Verdict:
+    judgement, seen = verification.verify(host, config, lambda _: None, lambda _: SEEN)
+    contract_store.learn_from(host, judgement, seen)
+    return judgement.verdict
+
+
+def reboot_into(host: Host, server: ApiServer, trial: Trial, last_delivery: str) -> None:
+    store.save_decision(host, Decision(trial=trial))
+    desired = DesiredState(
+        cordoned=True, reason=last_delivery, message="", condition="", boot="before", at=""
+    )
+    store.save_delivered(host, store.Delivered(desired=desired, cordoned=True, foreign=False))
+    store.save(host, store.API_SERVER, facts.ApiServer(address=server.url, answered=False))
+
+
+def test_an_older_contract_gains_the_new_lines_with_a_sound_verdict(host: Host) -> None:
+    assert not contract_store.newest_contract(host).node_ready
+    assert verify(host).outcome is Outcome.SOUND
+    assert contract_store.newest_contract(host).node_ready
+
+
+def test_a_verification_at_rest_sends_three_requests(host: Host, server: ApiServer) -> None:
+    verify(host)
+    server.log.clear()
+    assert verify(host).outcome is Outcome.SOUND
+    assert [request.method for request in server.log] == ["GET"] * 3
+
+
+def test_no_request_is_sent_if_the_operator_forbids_it(host: Host, server: ApiServer) -> None:
+    assert verify(host, replace(CONFIG, node=Node(enabled=False))).outcome is Outcome.SOUND
+    assert not server.log
+
+
+def test_a_candidate_whose_node_is_not_ready_fails(host: Host, server: ApiServer) -> None:
+    reboot_into(host, server, Trial(phase=Phase.TRIAL), AHEAD)
+    server.change("node-a", {"status": {"conditions": [NOT_READY]}}, "kubelet")
+    verdict = verify(host)
+    assert (verdict.outcome, verdict.elsewhere) == (Outcome.WORSE, False)
+    assert verdict.reasons == ("the Node is not Ready, it was before: container runtime is down",)
+
+
+def test_nothing_is_learned_from_a_node_that_is_not_ready(host: Host, server: ApiServer) -> None:
+    server.change("node-a", {"status": {"conditions": [NOT_READY]}}, "kubelet")
+    assert verify(host).outcome is Outcome.SOUND
+    assert len(contract_store.contracts(host)) == 1
+
+
+def failed(*faults: str) -> Trial:
+    comparison = Comparison(result=Control.PENDING, faults=faults)
+    failure = Condemned(fingerprint="f", release="r", why="", at="", comparison=comparison)
+    return Trial(phase=Phase.CONDEMNED, condemned=(failure,))
+
+
+@pytest.mark.parametrize(
+    ("trial", "last_delivery", "outcome"),
+    [
+        (Trial(phase=Phase.TRIAL), AHEAD, Outcome.WORSE),
+        (Trial(phase=Phase.TRIAL), "BootProven", Outcome.UNSURE),
+        (failed("cluster"), AHEAD, Outcome.WORSE),
+        (failed("link: eth0"), AHEAD, Outcome.UNSURE),
+        (Trial(), AHEAD, Outcome.SOUND),
+    ],
+)
+def test_a_trial_fails_if_it_is_cut_off_from_a_server_that_has_just_answered(
+    host: Host, server: ApiServer, trial: Trial, last_delivery: str, outcome: Outcome
+) -> None:
+    verify(host)
+    reboot_into(host, server, trial, last_delivery)
+    server.refuse_connections()
+    verdict = verify(host)
+    assert (verdict.outcome, verdict.elsewhere) == (outcome, outcome is Outcome.WORSE)
+
+
+def test_an_answer_to_the_poll_shows_that_the_node_is_not_cut_off(
+    host: Host, server: ApiServer
+) -> None:
+    reboot_into(host, server, Trial(phase=Phase.TRIAL), AHEAD)
+    assert verify(host).outcome is Outcome.SOUND
+
+
+def test_a_silent_server_is_a_result_and_no_failure_of_the_worker(
+    host: Host, server: ApiServer
+) -> None:
+    server.refuse_connections()
+    cluster_poll.work(host)
+    assert cluster_poll.poll(host).why.startswith(f"{server.url} did not answer")

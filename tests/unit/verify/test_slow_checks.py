@@ -1,0 +1,211 @@
+"""The active proof is run again while it fails, and does not pass because its pods are gone."""
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.fakes.folder import write
+from trialboot.config import Config, Prove
+from trialboot.core.errors import HostError
+from trialboot.core.facts import Unknown
+from trialboot.core.verify.cluster_view import Backend, ClusterView, NodePod, Service
+from trialboot.core.verify.ping_plan import PingOrder
+from trialboot.core.verify.pings import Group, Ping
+from trialboot.core.verify.proof import Proof, Reach
+from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
+from trialboot.core.words import Outcome
+from trialboot.host.door import Host
+from trialboot.verify import proof as proving
+from trialboot.verify.slow_checks import SlowChecks
+from trialboot.writers import store
+
+ASKED = Config(prove=Prove(enabled=True))
+POD = Ping(group=Group.PODS, family="IPv4", names=("coredns",), answered=True)
+NODE = Ping(group=Group.NODES, family="IPv4", names=("10.42.1.0",), answered=True)
+WHOLE = Proof(pods=("lxc*",), reaches=(Reach(target="gateway", reached=True),), pings=(POD, NODE))
+SILENT = replace(
+    WHOLE,
+    reaches=(Reach(target="gateway", reached=False, why="silence"),),
+    pings=(replace(POD, answered=False), NODE),
+)
+NO_PODS = Proof(pods=(), pings=(NODE,))
+NOTHING = Proof(pods=())
+GONE = "failed earlier in this boot, and has not answered since: "
+NO_NODES = (
+    "not tried: reach: other nodes over IPv4, "
+    "because no address in another node's pod network is known"
+)
+KINDS = ("reach: own pods over IPv4", "targets from inside pods")
+
+
+def host_that_proves(root: Path, *proofs: Proof) -> Host:
+    """Make a host whose prove service leaves one result after the other."""
+    (root / "run/systemd/system").mkdir(parents=True)
+    results = iter(proofs)
+    host = Host(root=root, monotonic=lambda: 0.0)
+    proving.remember(host, WHOLE)
+
+    def call(_name: str, _path: str, _interface: str, member: str, *words: Any) -> Any:
+        if member == "StartUnit":
+            store.save(host, proving.RECORD, next(results))
+        return {"Job": (0, "/"), "Result": "success"}.get(words[-1], "/unit")
+
+    return replace(host, call=call)
+
+
+def proof_of(slow_checks: SlowChecks) -> Check:
+    _, check = slow_checks.run_if_due(())
+    return check
+
+
+def test_a_proof_that_failed_needs_a_pod_to_be_repaired(tmp_path: Path) -> None:
+    slow_checks = SlowChecks(host_that_proves(tmp_path, SILENT, NO_PODS, WHOLE), ASKED)
+    failed = proof_of(slow_checks)
+    assert (failed.answer, failed.broken) == (CheckAnswer.FAIL, KINDS)
+    held = proof_of(slow_checks)
+    assert (held.answer, held.broken) == (CheckAnswer.NO_VERDICT, KINDS)
+    assert held.reasons == tuple(f"{GONE}{kind}" for kind in KINDS)
+    assert proof_of(slow_checks).answer is CheckAnswer.PASS
+
+
+def test_the_next_verification_of_this_boot_remembers_it(tmp_path: Path) -> None:
+    held = Check(name="proof", answer=CheckAnswer.NO_VERDICT, reasons=(GONE,), broken=KINDS)
+    before = Verdict(outcome=Outcome.UNSURE, reasons=(GONE,), checks=(held,))
+    host = host_that_proves(tmp_path, NOTHING, NOTHING)
+    again = proof_of(SlowChecks(host, ASKED, before))
+    assert (again.answer, again.broken) == (CheckAnswer.NO_VERDICT, KINDS)
+    assert proof_of(SlowChecks(host, ASKED)).answer is CheckAnswer.PASS
+
+
+def test_a_service_that_fails_forgets_nothing(tmp_path: Path) -> None:
+    slow_checks = SlowChecks(host_that_proves(tmp_path, SILENT), ASKED)
+    proof_of(slow_checks)
+
+    def refuse(*_words: Any, **_options: Any) -> Any:
+        raise HostError("no bus")
+
+    slow_checks._host = replace(slow_checks._host, call=refuse)
+    lost = proof_of(slow_checks)
+    assert (lost.answer, lost.broken) == (CheckAnswer.NO_VERDICT, KINDS)
+    assert lost.reasons[-1] == "the active proof has no result: no bus"
+    assert (lost.idle, lost.untried) == ("", ())
+
+
+@pytest.mark.parametrize(
+    ("proof", "asked", "idle", "untried"),
+    [
+        (WHOLE, Prove(enabled=True), "", ()),
+        (NO_PODS, Prove(), "", ()),
+        (NOTHING, Prove(), "there is nothing to send packets to", (NO_NODES,)),
+        (
+            NO_PODS,
+            Prove(enabled=True),
+            "",
+            ("not tried: the active proof, because there is no pod here to connect from",),
+        ),
+        (replace(NOTHING, untried="no rights"), Prove(), "", ("not tried: pings: no rights",)),
+    ],
+)
+def test_what_was_not_sent_is_told(
+    tmp_path: Path, proof: Proof, asked: Prove, idle: str, untried: tuple[str, ...]
+) -> None:
+    slow_checks = SlowChecks(host_that_proves(tmp_path, proof), Config(prove=asked))
+    operator, found = slow_checks.run_if_due(())
+    assert operator.idle == "there is no check of your own"
+    assert (found.idle, found.untried) == (idle, untried)
+
+
+@pytest.mark.parametrize(
+    ("asked", "why"),
+    [(Prove(), "«prove.enabled» is off"), (Prove(pings=False), "all of «prove» is off")],
+)
+def test_what_is_off_is_told(tmp_path: Path, asked: Prove, why: str) -> None:
+    off = proof_of(SlowChecks(Host(root=tmp_path), Config(prove=asked)))
+    idle = f"no packet is sent as a proof: {why}"
+    assert off == Check(name="proof", answer=CheckAnswer.PASS, idle=idle)
+
+
+def test_pods_that_come_late_are_tried(tmp_path: Path) -> None:
+    slow_checks = SlowChecks(host_that_proves(tmp_path, NOTHING, SILENT), ASKED)
+    waiting = Check(name="pods", answer=CheckAnswer.NO_VERDICT, waits=True)
+    there = Check(name="pods", answer=CheckAnswer.PASS)
+    assert slow_checks.run_if_due((waiting,))[1].answer is CheckAnswer.PASS
+    assert slow_checks.run_if_due((waiting,))[1].answer is CheckAnswer.PASS
+    assert slow_checks.run_if_due((there,))[1].answer is CheckAnswer.FAIL
+
+
+# --- the cluster's Services ---------------------------------------------------------------------
+
+API = Ping(group=Group.API, family="IPv4", names=("connects",), answered=True)
+DNS = Ping(group=Group.DNS, family="IPv4", names=("from any pod",), answered=True)
+DNS_SERVICE = Service(address="10.96.0.10", port=53, backends=(Backend(address="10.42.1.2"),))
+API_SERVICE = Service(address="10.96.0.1", port=443, backends=(Backend(address="10.0.0.1"),))
+CLUSTER = ClusterView(is_of_this_boot=True, api_service=API_SERVICE, dns_service=DNS_SERVICE)
+NO_DNS_POD = replace(CLUSTER, dns_service=replace(DNS_SERVICE, backends=()))
+AWAY = Unknown("connection refused")
+DNS_SUBJECT = "reach: cluster DNS over IPv4"
+
+
+def host_with_services(root: Path, *rounds: tuple[Ping, ...]) -> Host:
+    """Make a host on which both Services answered before, with the pings of each round."""
+    host = host_that_proves(root, *(Proof(pods=(), pings=(NODE, *pings)) for pings in rounds))
+    proving.remember(host, Proof(pods=(), pings=(API, DNS)))
+    return host
+
+
+def silent(ping: Ping) -> Ping:
+    return replace(ping, answered=False)
+
+
+def test_the_proof_runs_again_when_dns_pods_become_ready(tmp_path: Path) -> None:
+    host = host_with_services(tmp_path, (API,), (API, silent(DNS)))
+    slow_checks = SlowChecks(host, Config())
+    untried = f"not tried: {DNS_SUBJECT}, because it has no ready backend"
+    for _ in range(2):
+        _, check = slow_checks.run_if_due((), NO_DNS_POD)
+        assert (check.answer, check.untried) == (CheckAnswer.PASS, (untried,))
+    assert store.load(host, proving.ORDER, PingOrder) == PingOrder(api=API_SERVICE)
+    _, check = slow_checks.run_if_due((), CLUSTER)
+    assert (check.answer, check.broken) == (CheckAnswer.FAIL, (DNS_SUBJECT,))
+    assert store.load(host, proving.ORDER, PingOrder) == PingOrder(
+        api=API_SERVICE, dns=DNS_SERVICE
+    )
+
+
+def test_the_verdict_waits_for_dns_pods_that_may_be_starting_here(tmp_path: Path) -> None:
+    slow_checks = SlowChecks(host_with_services(tmp_path, (API,), (API, DNS)), Config())
+    starting = replace(NO_DNS_POD, pods=(NodePod(uid="1", name="kube-system/coredns-1"),))
+    _, check = slow_checks.run_if_due((), starting)
+    assert (check.answer, check.waits) == (CheckAnswer.NO_VERDICT, True)
+    assert check.reasons == (f"{DNS_SUBJECT}, because it has no ready backend",)
+    assert slow_checks.run_if_due((), CLUSTER)[1].answer is CheckAnswer.PASS
+
+
+def test_silence_of_dns_pods_that_were_going_away_is_forgotten(tmp_path: Path) -> None:
+    slow_checks = SlowChecks(host_with_services(tmp_path, (API, silent(DNS)), (API,)), Config())
+    assert slow_checks.run_if_due((), CLUSTER)[1].answer is CheckAnswer.FAIL
+    _, check = slow_checks.run_if_due((), NO_DNS_POD)
+    assert (check.answer, check.broken) == (CheckAnswer.PASS, ())
+
+
+def test_a_failure_does_not_last_once_the_api_server_is_away(tmp_path: Path) -> None:
+    slow_checks = SlowChecks(host_with_services(tmp_path, (silent(API), DNS), ()), Config())
+    assert slow_checks.run_if_due((), CLUSTER)[1].answer is CheckAnswer.FAIL
+    undecided = Check(name="cluster", answer=CheckAnswer.NO_VERDICT, reasons=("away",))
+    assert slow_checks.run_if_due((undecided,), AWAY)[1].answer is CheckAnswer.NO_VERDICT
+
+
+@pytest.mark.parametrize("broken", [DNS_SUBJECT, "tunnel of another node over IPv4"])
+def test_a_failure_that_is_ignored_or_of_an_older_release_is_not_held(
+    tmp_path: Path, broken: str
+) -> None:
+    host = host_with_services(tmp_path, (API,))
+    write(tmp_path, "/etc/trialboot/contract.toml", 'ignore = ["reach: cluster DNS*"]')
+    failed = Check(name="proof", answer=CheckAnswer.FAIL, broken=(broken,))
+    before = Verdict(outcome=Outcome.WORSE, reasons=(), checks=(failed,))
+    _, check = SlowChecks(host, Config(), before).run_if_due((), NO_DNS_POD)
+    assert (check.answer, check.untried) == (CheckAnswer.PASS, ())
+    asked = PingOrder(api=API_SERVICE, ignore=("reach: cluster DNS*",))
+    assert store.load(host, proving.ORDER, PingOrder) == asked

@@ -1,0 +1,234 @@
+"""A driver from the tree of another kernel is kept with each boot set that has a link to it."""
+
+import json
+import shutil
+import tempfile
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import pytest
+
+from tests.unit.loaders.host_folder import Node, PowerCutError, make_node, power_for
+from trialboot.core.boot_set import BootSet
+from trialboot.core.errors import VaultError
+from trialboot.core.file_tree import Tree, tree_identity
+from trialboot.host.hashes import MODULE_ENDINGS, read_tree
+from trialboot.host.module_links import with_linked
+from trialboot.writers.vault import boot_sets, layout, linked_modules, module_trees, remains
+from trialboot.writers.vault.boot_sets import Sources
+
+RELEASE, OTHER = "6.1.0-56-amd64", "6.1.0-50-amd64"
+TREE = f"/lib/modules/{RELEASE}"
+NIC = "weak-updates/vendor/nic.ko"
+STALE = "weak-updates/vendor/stale.ko"
+
+
+@dataclass(frozen=True)
+class Host:
+    """A host whose network driver is installed for another kernel than the one that runs."""
+
+    node: Node
+    module: Path
+
+    def read(self) -> tuple[Tree, Tree]:
+        """Return the module tree as it is on disk, and with the modules behind its links."""
+        tree = read_tree(self.node.root / TREE.lstrip("/"), endings=MODULE_ENDINGS)
+        return tree, with_linked(self.node.host, TREE, tree, {})
+
+    def boot_set(self) -> BootSet:
+        return replace(self.node.boot_set(), modules=tree_identity(self.read()[1]))
+
+    def earlier(self) -> BootSet:
+        """Return the boot set as earlier releases named it: by the text of the links."""
+        return replace(self.node.boot_set(), modules=tree_identity(self.read()[0]))
+
+    def sources(self) -> Sources:
+        return replace(self.node.sources(), modules=TREE)
+
+    def kept(self, boot_set: BootSet, name: str = NIC) -> Path:
+        return self.node.root / layout.modules_of(boot_set).lstrip("/") / name
+
+    def replace_module(self, content: str) -> None:
+        """Do as a package manager does with a file."""
+        new = self.module.with_suffix(".new")
+        new.write_text(content, encoding="utf-8")
+        new.replace(self.module)
+
+    def identity(self) -> str:
+        kept = boot_sets.kept(self.node.host)
+        return linked_modules.identity_of(self.node.host, kept, RELEASE, *self.read())
+
+    def damage(self, boot_set: BootSet) -> str:
+        tree = read_tree(self.kept(boot_set, ""), endings=MODULE_ENDINGS)
+        return linked_modules.damage_of(self.node.host, boot_set, tree)
+
+
+@pytest.fixture
+def host(tmp_path: Path) -> Host:
+    node = make_node(tmp_path)
+    node.write(f"{TREE}/kernel/net/toy.ko", "module toy")
+    node.write(f"{TREE}/modules.dep", f"kernel/net/toy.ko:\n{NIC}:\n")
+    module = node.write(f"/lib/modules/{OTHER}/extra/vendor/nic.ko", "module nic 1")
+    links = tmp_path / TREE.lstrip("/") / "weak-updates/vendor"
+    links.mkdir(parents=True)
+    (links / "nic.ko").symlink_to(f"/lib/modules/{OTHER}/extra/vendor/nic.ko")
+    (links / "stale.ko").symlink_to("../../../5.10-gone/extra/stale.ko")
+    return Host(node, module)
+
+
+@pytest.fixture
+def earlier(host: Host) -> BootSet:
+    """A known-good that an earlier release has kept, with the bare link."""
+    boot_set = host.earlier()
+    boot_sets.keep(host.node.host, boot_set, host.sources())
+    assert host.kept(boot_set).is_symlink()
+    path = host.node.root / "boot/trialboot" / boot_set.fingerprint / "manifest.json"
+    values = json.loads(path.read_text())
+    del values["module_files"]
+    path.write_text(json.dumps(values))
+    return boot_set
+
+
+def test_the_module_itself_is_kept_and_no_link_that_leads_nowhere(host: Host) -> None:
+    boot_set = host.boot_set()
+    boot_sets.keep(host.node.host, boot_set, host.sources())
+    assert host.kept(boot_set).samefile(host.module)
+    assert not host.kept(boot_set).is_symlink()
+    assert not host.kept(boot_set, STALE).is_symlink()
+    shutil.rmtree(host.module.parent)
+    boot_sets.verify(host.node.host, boot_set.fingerprint)
+    assert host.damage(boot_set) == ""
+
+
+@pytest.mark.skipif(not Path("/dev/shm").is_dir(), reason="no second file system at hand")
+def test_a_module_on_another_file_system_is_copied(host: Host) -> None:
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
+        if Path(folder).stat().st_dev == host.module.stat().st_dev:
+            pytest.skip("/dev/shm is on the same file system")
+        elsewhere = Path(shutil.copy(host.module, folder))
+        host.module.unlink()
+        host.module.symlink_to(elsewhere)
+        boot_set = host.boot_set()
+        boot_sets.keep(host.node.host, boot_set, host.sources())
+    assert host.kept(boot_set).read_text() == "module nic 1"
+
+
+def test_a_module_that_was_replaced_since_it_was_read_is_not_kept(host: Host) -> None:
+    boot_set = host.boot_set()
+    host.replace_module("module nic 2")
+    with pytest.raises(VaultError, match="module tree"):
+        boot_sets.keep(host.node.host, boot_set, host.sources())
+
+
+def test_a_purged_tree_gets_the_module_back(host: Host) -> None:
+    boot_set = host.boot_set()
+    boot_sets.keep(host.node.host, boot_set, host.sources())
+    shutil.rmtree(host.node.root / "lib/modules")
+    (host.node.root / "lib/modules").mkdir()
+    told = module_trees.restore_modules(host.node.host, boot_set)
+    assert told == f"{TREE} was gone and is put back: 2 modules"
+    assert (host.node.root / TREE.lstrip("/") / NIC).read_text() == "module nic 1"
+    assert host.boot_set() == boot_set
+
+
+@pytest.mark.parametrize("lost", ["the vault's", "the host's"])
+def test_a_damaged_boot_set_is_made_anew_from_what_is_whole(host: Host, lost: str) -> None:
+    boot_set = host.boot_set()
+    boot_sets.keep(host.node.host, boot_set, host.sources())
+    if lost == "the vault's":
+        host.kept(boot_set).unlink()
+    else:
+        host.replace_module("module nic 2")
+    places = (remains.kept_sources(host.node.host, boot_set), host.sources())
+    sources = remains.remaining(host.node.host, boot_set, places, {})
+    assert isinstance(sources, Sources)
+    assert (sources.modules == TREE) == (lost == "the vault's")
+
+
+# --- what earlier releases have kept ------------------------------------------------------------
+
+
+def test_what_was_kept_with_a_link_is_valid_and_is_the_same_boot_set(
+    host: Host, earlier: BootSet
+) -> None:
+    boot_sets.verify(host.node.host, earlier.fingerprint)
+    assert host.identity() == earlier.modules != host.boot_set().modules
+    # Nothing tells yet that another module was kept.
+    host.replace_module("module nic 2")
+    assert host.identity() == earlier.modules
+
+
+def test_it_gets_its_module_and_keeps_its_name(host: Host, earlier: BootSet) -> None:
+    assert host.damage(earlier) == f"the kept {NIC} is only a link to a module of another kernel"
+    for _ in range(2):
+        linked_modules.add_linked(host.node.host, earlier, {})
+        assert host.kept(earlier).samefile(host.module)
+        assert host.damage(earlier) == ""
+        boot_sets.verify(host.node.host, earlier.fingerprint)
+    assert host.identity() == earlier.modules
+    host.replace_module("module nic 2")
+    assert host.identity() == host.boot_set().modules != earlier.modules
+    host.module.unlink()
+    assert host.identity() == host.boot_set().modules != earlier.modules
+    boot_sets.verify(host.node.host, earlier.fingerprint)
+
+
+def test_it_is_made_anew_from_the_vault_or_from_the_same_module(
+    host: Host, earlier: BootSet
+) -> None:
+    linked_modules.add_linked(host.node.host, earlier, {})
+    vault = remains.kept_sources(host.node.host, earlier)
+
+    def left(*places: Sources) -> object:
+        return remains.remaining(host.node.host, earlier, places, {})
+
+    assert left(host.sources()) == host.sources()
+    host.replace_module("module nic 2")
+    assert not isinstance(left(host.sources()), Sources)
+    sources = left(host.sources(), vault)
+    assert isinstance(sources, Sources)
+    assert sources.modules == vault.modules
+    (host.node.root / "boot/trialboot" / earlier.fingerprint / "vmlinuz").unlink()
+    boot_sets.keep(host.node.host, earlier, sources)
+    boot_sets.verify(host.node.host, earlier.fingerprint)
+    assert host.kept(earlier).read_text() == "module nic 1"
+
+
+def test_damage_to_the_module_that_was_added_is_found(host: Host, earlier: BootSet) -> None:
+    linked_modules.add_linked(host.node.host, earlier, {})
+    host.kept(earlier).unlink()
+    assert host.damage(earlier) == "the kept modules have changed since they were kept"
+    with pytest.raises(VaultError, match="module tree"):
+        boot_sets.verify(host.node.host, earlier.fingerprint)
+
+
+def test_where_no_module_is_behind_the_link_nothing_is_added(host: Host, earlier: BootSet) -> None:
+    host.module.unlink()
+    assert host.damage(earlier) == ""
+    linked_modules.add_linked(host.node.host, earlier, {})
+    assert host.kept(earlier).is_symlink()
+    boot_sets.verify(host.node.host, earlier.fingerprint)
+
+
+def test_what_is_not_kept_gets_nothing(host: Host, earlier: BootSet) -> None:
+    linked_modules.add_linked(host.node.host, host.boot_set(), {})
+    shutil.rmtree(host.kept(earlier, ""))
+    linked_modules.add_linked(host.node.host, earlier, {})
+    assert not host.kept(earlier, "").exists()
+
+
+@pytest.mark.parametrize("effects", range(8))
+def test_a_power_cut_while_a_module_is_added_is_repaired(
+    host: Host, earlier: BootSet, effects: int
+) -> None:
+    with suppress(PowerCutError), power_for(effects, host.node.root):
+        linked_modules.add_linked(host.node.host, earlier, {})
+    try:
+        boot_sets.verify(host.node.host, earlier.fingerprint)
+    except VaultError:  # the stale link is gone, the other one is not: kept anew
+        boot_sets.keep(host.node.host, earlier, host.sources())
+    linked_modules.add_linked(host.node.host, earlier, {})
+    assert host.damage(earlier) == ""
+    assert host.kept(earlier).read_text() == "module nic 1"
+    boot_sets.verify(host.node.host, earlier.fingerprint)
