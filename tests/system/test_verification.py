@@ -16,6 +16,7 @@ from trialboot.core.verify.contract import Contract, lines_of
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome
 from trialboot.writers import store
+from trialboot.writers.contracts import CONTRACTS
 
 pytestmark = on_each_suite
 
@@ -149,7 +150,7 @@ def judged(machine: Machine) -> Verdict:
 
 
 def learned(machine: Machine) -> list[str]:
-    found = store.load(host_of(machine), store.CONTRACTS, tuple[Contract, ...])
+    found = store.load(host_of(machine), CONTRACTS, tuple[Contract, ...])
     assert isinstance(found, tuple), found
     assert found[0].cni.images == (("cilium-agent", IMAGE),)
     return [line for _, line in lines_of(found[0])]

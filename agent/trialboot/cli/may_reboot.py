@@ -15,7 +15,6 @@ from trialboot.core.timestamp import seconds_since
 from trialboot.host.door import Host
 from trialboot.report import screens
 from trialboot.report.next_boot import only_tries_nothing
-from trialboot.writers import store
 from trialboot.writers.store import REBOOT_INTENT
 
 PAUSE: Final = 10.0
@@ -61,7 +60,7 @@ def _lacks_reservation(host: Host, state: dict[str, Any]) -> bool:
 def _reserve(host: Host, state: dict[str, Any]) -> dict[str, Any]:
     """Reserve the node's turn, and return the state after that: a no if it fails."""
     try:
-        store.save(host, REBOOT_INTENT, host.moment())
+        REBOOT_INTENT.save(host, host.moment())
     except StoreError:
         if os.geteuid() != 0:
             return state  # such a caller cannot reboot either

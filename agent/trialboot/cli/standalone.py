@@ -30,7 +30,7 @@ from trialboot.report.rows import minutes
 from trialboot.report.state_file import without_names
 from trialboot.verify import contract_store, proof, verification
 from trialboot.verify.amendments import read_amendments
-from trialboot.writers import store
+from trialboot.writers.contracts import CONTRACTS
 
 OUTCOME_CODES: Final[Mapping[Outcome, int]] = {
     Outcome.SOUND: 0,
@@ -88,10 +88,10 @@ def _forget(host: Host) -> int:
     """
     if not contract_store.contracts(host):
         raise HostError("nothing was learned yet: there is nothing to forget")
-    aside = store.set_aside(host, store.CONTRACTS)
+    aside = CONTRACTS.set_aside(host)
     # An empty record shows that this is intended: a missing one would be restored from its copy.
-    store.save(host, store.CONTRACTS, ())
-    record_repair.forget(host, store.CONTRACTS)
+    CONTRACTS.save(host, ())
+    record_repair.forget(host, CONTRACTS)
     proof.forget(host)
     log(f"set aside as {aside}; the next sound verdict outside a trial learns a new contract")
     return 0

@@ -48,7 +48,7 @@ class UnknownTime:
         in_process = self._host.monotonic() - self._since
         if not self._clock.is_right():
             return in_process
-        since = store.load(self._host, store.UNKNOWN_SINCE, str)
+        since = store.UNKNOWN_SINCE.load(self._host)
         try:
             began = datetime.fromisoformat(str(since).replace("Z", "+00:00"))
             passed = (self._host.now() - began).total_seconds()
@@ -57,11 +57,11 @@ class UnknownTime:
         if passed < 0:  # or it was stored by a clock that was ahead
             began = self._host.now() - timedelta(seconds=in_process)
             with suppress(StoreError):  # on a full disk the next process counts from zero
-                store.save(self._host, store.UNKNOWN_SINCE, timestamp_of(began))
+                store.UNKNOWN_SINCE.save(self._host, timestamp_of(began))
         return max(in_process, passed)
 
     def end(self) -> None:
         """Stop counting, because the wanted boot set is known again."""
         self._since = 0.0
         with suppress(StoreError):
-            store.remove(self._host, store.UNKNOWN_SINCE)
+            store.UNKNOWN_SINCE.remove(self._host)

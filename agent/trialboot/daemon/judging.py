@@ -99,7 +99,7 @@ class Judging:
 
     def _read_judgement(self, result: str) -> Judgement | None:
         """Return the judgement, or an unsure one if there is none; None to verify again."""
-        record = store.load(self._host, store.JUDGEMENT, Judgement)
+        record = store.JUDGEMENT.load(self._host)
         judgement = record if result == "done" and isinstance(record, Judgement) else None
         is_sound = judgement is not None and judgement.verdict.outcome is Outcome.SOUND
         if not is_sound and self._jobs.is_system_leaving():
@@ -120,7 +120,7 @@ class Judging:
     def _until_next(self) -> float:
         """Return the seconds until the next verification: fewer if a contract is due sooner."""
         repeat = self._settings.config.verify.repeat_seconds
-        unlearned = store.load(self._host, store.UNLEARNED, Unlearned)
+        unlearned = store.UNLEARNED.load(self._host)
         due = unlearned.seconds if isinstance(unlearned, Unlearned) else 0.0
         return min(repeat, max(due, SHORTEST_PAUSE)) if due else repeat
 
@@ -128,7 +128,7 @@ class Judging:
         """Store how long this boot took, from power-on to its first verdict."""
         try:
             seconds = self._bus.seconds_before_kernel() + self._host.uptime()
-            store.save(self._host, store.BOOT_DURATION, seconds)
+            store.BOOT_DURATION.save(self._host, seconds)
         except TrialbootError as error:
             journal.log(f"not known how long this boot took: {error}")
 

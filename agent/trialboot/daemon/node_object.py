@@ -99,7 +99,7 @@ class NodeObject:
         """Return whether the worker has found a request for a retry, and delete its note."""
         if not self._host.exists(RETRY_REQUEST):
             return False
-        store.remove(self._host, RETRY_REQUEST)
+        RETRY_REQUEST.remove(self._host)
         return True
 
     def start(self) -> None:

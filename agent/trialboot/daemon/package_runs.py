@@ -9,7 +9,7 @@ from contextlib import suppress
 from typing import Final
 
 from trialboot.core.errors import StoreError
-from trialboot.core.facts import BootId, Package, Unknown
+from trialboot.core.facts import BootId, Unknown
 from trialboot.core.packages.change import touches_boot
 from trialboot.core.packages.note import Note
 from trialboot.core.packages.transaction import ClockReading, Journal, Transaction, under_way
@@ -18,10 +18,11 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.outlook import Outlook
 from trialboot.host import record_repair
 from trialboot.host.door import Host
+from trialboot.host.records import Record
 from trialboot.readers import spool
 from trialboot.writers import store
 
-JOURNAL: Final = f"{store.STATE}/transactions.json"
+JOURNAL: Final = Record(f"{store.STATE}/transactions.json", tuple[Transaction, ...])
 MAX_BYTES: Final = 8 << 20
 """The maximum size of the journal. Ours has a limited number of rows, and memory is tight."""
 
@@ -41,12 +42,12 @@ class PackageRuns:
         if size > MAX_BYTES:
             why = f"{JOURNAL} has {size} bytes, more than a journal may have"
         else:
-            journal = store.load(self._host, JOURNAL, tuple[Transaction, ...])
+            journal = JOURNAL.load(self._host)
             if not isinstance(journal, Unknown):
                 return journal or ()
             why = journal.why
         try:
-            done = f"it was set aside as {store.set_aside(self._host, JOURNAL)}"
+            done = f"it was set aside as {JOURNAL.set_aside(self._host)}"
         except StoreError as error:  # a read-only disk must not end the daemon
             done = str(error)
         text = f"{why}; {done}, a new journal begins"
@@ -101,7 +102,7 @@ class PackageRuns:
         # A list replaces the older one only once the journal has their difference. Without an
         # older list there is no difference, and the new list becomes the first.
         if isinstance(outlook.packages, tuple) or not isinstance(
-            store.load(self._host, store.PACKAGES, tuple[Package, ...]), tuple
+            store.PACKAGES.load(self._host), tuple
         ):
             store.accept_packages(self._host)
         last = self.journal[-1] if self.journal else None
@@ -109,5 +110,5 @@ class PackageRuns:
 
     def _store(self, journal: Journal) -> None:
         if journal != self.journal:
-            store.save(self._host, JOURNAL, journal)
+            JOURNAL.save(self._host, journal)
             self.journal = journal

@@ -153,11 +153,11 @@ class Daemon:
     def _store_shutdown_time(self) -> None:
         """Store when a shutdown was ordered: from then on no pod is scheduled to this node."""
         with suppress(StoreError):
-            store.save(self._host, store.ORDERED, self._host.uptime())
+            store.ORDERED.save(self._host, self._host.uptime())
 
     def _forget_shutdown_time(self) -> None:
         with suppress(StoreError):
-            store.remove(self._host, store.ORDERED)
+            store.ORDERED.remove(self._host)
 
     def _stop(self) -> None:
         self._stopping = True
@@ -245,7 +245,7 @@ class Daemon:
     def _use_snapshot(self, result: str) -> None:
         """Pass on what a snapshot has found: first what runs, then what would boot next."""
         for_notice = self._snapshots.end()
-        outlook = store.load(self._host, store.OUTLOOK, Outlook)
+        outlook = store.OUTLOOK.load(self._host)
         if result != "done" or not isinstance(outlook, Outlook):
             self._publisher.add_worker_trouble("snapshot", result, outlook)
             self._snapshots.request_later()
@@ -324,7 +324,7 @@ class Daemon:
         runner, snapshots = self._runner, self._snapshots
         decision, trial = runner.decision, runner.decision.trial
         desired, delivered = store.load_desired(self._host), store.load_delivered(self._host)
-        boot_duration = store.load(self._host, store.BOOT_DURATION, float)
+        boot_duration = store.BOOT_DURATION.load(self._host)
         no_permission = self._fleet.why_no_permission
         # After «disarm» the loader is still ours, until the next snapshot.
         unfinished = bool(decision.todo) or (runner.mode is Mode.OBSERVE and trial.pinned)

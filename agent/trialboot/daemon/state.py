@@ -28,7 +28,7 @@ class StatePublisher:
         self._loop = loop
         self._view = view
         self._trouble: dict[str, str] = {}
-        stored = store.load(host, store.COUNTERS, tuple[tuple[str, int], ...])
+        stored = store.COUNTERS.load(host)
         self.counters: dict[str, int] = dict(stored) if isinstance(stored, tuple) else {}
         self.announce: Callable[[str, str], None] = lambda _phase, _meaning: None
         """Called with the phase and its meaning when they have changed."""
@@ -63,7 +63,7 @@ class StatePublisher:
         `result` is the result of its job; `record` is what it should have left, or `Unknown`.
         """
         why = f"the worker ended: {result}"
-        stored = store.load(self._host, store.trouble_of(worker), store.Trouble)
+        stored = store.trouble_of(worker).load(self._host)
         if isinstance(stored, store.Trouble) and result != "done":
             why = stored.why
         elif result == "failed":
@@ -75,7 +75,7 @@ class StatePublisher:
 
     def was_refused(self, worker: str) -> bool:
         """Return whether a worker failed because the API server refused it by policy."""
-        stored = store.load(self._host, store.trouble_of(worker), store.Trouble)
+        stored = store.trouble_of(worker).load(self._host)
         return isinstance(stored, store.Trouble) and stored.kind == RefusedError.__name__
 
     def count(self, name: str, by: int = 1) -> None:
@@ -83,7 +83,7 @@ class StatePublisher:
         if name and by:
             self.counters[name] = self.counters.get(name, 0) + by
             with suppress(StoreError):  # on a full disk only the stored number is lost
-                store.save(self._host, store.COUNTERS, tuple(self.counters.items()))
+                store.COUNTERS.save(self._host, tuple(self.counters.items()))
 
     def status(self) -> str:
         """Return the state as JSON."""

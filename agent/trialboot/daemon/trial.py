@@ -411,7 +411,7 @@ def _run_pin_worker(host: Host, jobs: Jobs) -> TrialbootError | None:
     result = jobs.run(_PIN, _PIN_LIMIT)
     if result == "done":
         return None
-    trouble = store.load(host, store.trouble_of("pin"), store.Trouble)
+    trouble = store.trouble_of("pin").load(host)
     if not isinstance(trouble, store.Trouble):
         return HostError(f"{_PIN} ended: {result}")
     if trouble.kind == VaultRoomError.__name__:

@@ -7,7 +7,7 @@ same content. The copy is read if the record itself is missing or damaged.
 import json
 from contextlib import suppress
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final, Generic, TypeVar
 
 from trialboot.core import places
 from trialboot.core.errors import StoreError
@@ -26,6 +26,38 @@ COPIED: Final = frozenset(
 )
 """The records that have a copy."""
 _T = TypeVar("_T")
+
+
+class Record(str, Generic[_T]):  # noqa: SLOT000  a subclass of str cannot have slots with values
+    """The path of a record, with the type of its value: its writer and its readers share both."""
+
+    kind: type[_T]
+    _mode: int
+    _is_large: bool
+
+    def __new__(
+        cls, path: str, kind: type[_T], *, mode: int = 0o600, is_large: bool = False
+    ) -> "Record[_T]":
+        """Declare a record. `mode` and `is_large` are passed to `save`."""
+        record = super().__new__(cls, path)
+        record.kind, record._mode, record._is_large = kind, mode, is_large
+        return record
+
+    def load(self, host: Host) -> _T | Unknown | None:
+        """Return the value; None if the record is missing, Unknown if it is unreadable."""
+        return load(host, self, self.kind)
+
+    def save(self, host: Host, value: _T) -> None:
+        """Store the value durably. Raises `StoreError`."""
+        save(host, self, value, mode=self._mode, is_large=self._is_large)
+
+    def remove(self, host: Host) -> None:
+        """Delete the record, if there is one. Raises `StoreError`."""
+        remove(host, self)
+
+    def set_aside(self, host: Host) -> str:
+        """Rename the record because it cannot be read; return its new path."""
+        return set_aside(host, self)
 
 
 def save(

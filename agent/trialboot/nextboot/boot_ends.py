@@ -30,7 +30,7 @@ def record_ends(host: Host, trial: Trial) -> None:
         by_watchdog=was_reset_by_watchdog(host),
         after_drill=trial.drill is not None and trial.drill.entry is not None,
     )
-    store.save(host, store.ENDS, with_evidence(before, found, boot, host.moment()))
+    store.ENDS.save(host, with_evidence(before, found, boot, host.moment()))
     for path in files:
         store.remove(host, f"{UPTIMES}/{path.name}")
 

@@ -15,10 +15,11 @@ from trialboot.core.timestamp import Timestamp
 from trialboot.core.trial.marks import Foretold, Mark, parse_mark
 from trialboot.host.door import Host
 from trialboot.host.files import errors_as
+from trialboot.host.records import Record
 from trialboot.writers import store
 
 MARKS: Final = f"{store.STATE}/boots"
-FORETOLD: Final = f"{store.STATE}/foretold.json"
+FORETOLD: Final = Record(f"{store.STATE}/foretold.json", Foretold)
 _ENDING: Final = ".mark"
 
 
@@ -46,13 +47,13 @@ def _read_mark(path: Path) -> Mark | Unknown:
 
 def read_foretold(host: Host, running: BootId) -> Foretold | None:
     """Return the previous boot's prediction for this one; None if it made none."""
-    foretold = store.load(host, FORETOLD, Foretold)
+    foretold = FORETOLD.load(host)
     return foretold if isinstance(foretold, Foretold) and foretold.boot != running else None
 
 
 def foretell(host: Host, foretold: Foretold) -> None:
     """Store what is to boot next, and have the next boots leave marks. Raises `StoreError`."""
-    store.save(host, FORETOLD, foretold)
+    FORETOLD.save(host, foretold)
     _make_folder(host)
 
 

@@ -26,6 +26,7 @@ from trialboot.core.nextboot.provisional import can_be_provisional
 from trialboot.core.nextboot.snapshot import BootDetail, BootedSet
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Phase
+from trialboot.host.records import Record
 from trialboot.loaders import menu_files as bootmenu
 from trialboot.loaders.one_shots.kexec import Kexec
 from trialboot.nextboot.boot_marks import read_foretold
@@ -36,7 +37,7 @@ from trialboot.readers.kernel import parse_build
 from trialboot.writers import store
 from trialboot.writers.vault import boot_sets
 
-_PATHS: Final = (f"{store.STATE}/ran.json", f"{store.RUN}/ran.json")
+_RECORDS: Final = tuple(Record(f"{at}/ran.json", BootedSet) for at in (store.STATE, store.RUN))
 """Where the result is stored. The second copy survives a purge and reinstallation within one boot;
 by then our own hard links have changed the files' ctime."""
 _UNTIL_REBOOT: Final = "; a reboot makes it known"
@@ -55,14 +56,14 @@ def read_booted_set(
     if remember and isinstance(booted, BootedSet) and booted is not stored:
         # On a full disk each snapshot identifies it again, as long as its files do not change.
         with suppress(StoreError):
-            for path in _PATHS:
-                store.save(context.host, path, booted)
+            for record in _RECORDS:
+                record.save(context.host, booted)
     return booted
 
 
 def _load(context: NextBootContext) -> BootedSet | None:
-    for path in _PATHS:
-        stored = store.load(context.host, path, BootedSet)
+    for record in _RECORDS:
+        stored = record.load(context.host)
         if isinstance(stored, BootedSet) and stored.boot == context.kernel.boot:
             return stored
     return None

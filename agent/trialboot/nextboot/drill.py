@@ -10,9 +10,10 @@ from trialboot.core.trial.drill import Order
 from trialboot.core.trial.values import Trial
 from trialboot.host.door import Host
 from trialboot.host.files import errors_as
+from trialboot.host.records import Record
 from trialboot.writers import store
 
-ORDER: Final = f"{store.STATE}/drill.json"
+ORDER: Final = Record(f"{store.STATE}/drill.json", Order)
 
 
 @errors_as(StoreError)
@@ -24,15 +25,15 @@ def store_order(host: Host, trial: Trial) -> None:
     drill = trial.drill
     if drill is None:
         if host.exists(ORDER):
-            store.remove(host, ORDER)
+            ORDER.remove(host)
     elif read_order(host, trial) is None:
-        store.save(host, ORDER, Order(at=drill.at, boot=drill.boot))
+        ORDER.save(host, Order(at=drill.at, boot=drill.boot))
 
 
 def read_order(host: Host, trial: Trial) -> Order | None:
     """Return the order for the trial's drill, with the boot that obeyed it, if any; or None."""
     drill = trial.drill
-    order = store.load(host, ORDER, Order) if drill else None
+    order = ORDER.load(host) if drill else None
     if drill is None or not isinstance(order, Order):
         return None
     return order if (order.at, order.boot) == (drill.at, drill.boot) else None

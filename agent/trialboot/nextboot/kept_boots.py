@@ -13,9 +13,10 @@ from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.nextboot.snapshot import BootedSet
 from trialboot.host.door import Host
+from trialboot.host.records import Record
 from trialboot.writers import store
 
-_PATH: Final = f"{store.STATE}/kept-boots.json"
+_RECORD: Final = Record(f"{store.STATE}/kept-boots.json", tuple[Fingerprint, ...])
 _MOST: Final = 3
 """As many as the vault keeps."""
 
@@ -27,7 +28,7 @@ def read_kept_boots(
 
     They are stored if `remember` is set. A damaged record is started again.
     """
-    stored = store.load(host, _PATH, tuple[Fingerprint, ...])
+    stored = _RECORD.load(host)
     before = stored if isinstance(stored, tuple) else ()
     if isinstance(booted, Unknown) or booted.entry != KNOWN_GOOD:
         return before
@@ -36,6 +37,6 @@ def read_kept_boots(
     if remember and boots != before:
         with suppress(StoreError):  # on a full disk this boot still counts while it runs
             if isinstance(stored, Unknown):
-                store.set_aside(host, _PATH)
-            store.save(host, _PATH, boots)
+                _RECORD.set_aside(host)
+            _RECORD.save(host, boots)
     return boots

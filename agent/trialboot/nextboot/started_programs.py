@@ -12,19 +12,20 @@ from trialboot.core.loaders.menu import MenuEntry
 from trialboot.core.nextboot.boot_programs import BootPrograms, SignedKernels
 from trialboot.core.nextboot.snapshot import BootedSet, StartedPrograms
 from trialboot.host.hashes import cached_sha256
+from trialboot.host.records import Record
 from trialboot.loaders.menu_files import host_path
 from trialboot.nextboot.detail import NextBootContext
 from trialboot.nextboot.snapshot import try_read
 from trialboot.readers.boot_programs import read_is_signed
 from trialboot.writers import store
 
-_PATH: Final = f"{store.STATE}/started.json"
+_RECORD: Final = Record(f"{store.STATE}/started.json", StartedPrograms)
 
 
 def read_started_programs(context: NextBootContext, *, remember: bool) -> BootPrograms | Unknown:
     """Return what started before this boot's kernel, and store it if `remember` is set."""
     kernel, now = context.kernel, context.snapshot.programs
-    stored = store.load(context.host, _PATH, StartedPrograms)
+    stored = _RECORD.load(context.host)
     # kexec bypasses the boot loader, so the last one that ran belongs to an earlier boot.
     if isinstance(stored, StartedPrograms) and (stored.boot == kernel.boot or kernel.by_kexec):
         return stored.programs
@@ -36,7 +37,7 @@ def read_started_programs(context: NextBootContext, *, remember: bool) -> BootPr
     if remember:
         # On a full disk each snapshot reads it again, as long as the files do not change.
         with suppress(StoreError):
-            store.save(context.host, _PATH, StartedPrograms(boot=kernel.boot, programs=now))
+            _RECORD.save(context.host, StartedPrograms(boot=kernel.boot, programs=now))
     return now
 
 

@@ -8,9 +8,10 @@ from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.snapshot import Snapshot
 from trialboot.core.nextboot.used_modules import UsedModule, updated
 from trialboot.host.door import Host
+from trialboot.host.records import Record
 from trialboot.writers import store
 
-_PATH: Final = f"{store.STATE}/used-modules.json"
+_RECORD: Final = Record(f"{store.STATE}/used-modules.json", tuple[UsedModule, ...])
 
 
 def read_used_modules(host: Host, taken: Snapshot, *, remember: bool) -> tuple[str, ...]:
@@ -18,12 +19,12 @@ def read_used_modules(host: Host, taken: Snapshot, *, remember: bool) -> tuple[s
 
     Data that cannot be read causes no objection, so a damaged record is started again.
     """
-    stored = store.load(host, _PATH, tuple[UsedModule, ...])
+    stored = _RECORD.load(host)
     loaded = () if isinstance(taken.modules, Unknown) else taken.modules
     used = updated(stored if isinstance(stored, tuple) else (), loaded, host.now().date())
     if remember and used != (stored or ()):
         with suppress(StoreError):  # on a full disk the modules in use now still count
             if isinstance(stored, Unknown):
-                store.set_aside(host, _PATH)
-            store.save(host, _PATH, used)
+                _RECORD.set_aside(host)
+            _RECORD.save(host, used)
     return tuple(one.name for one in used)

@@ -3,7 +3,6 @@
 from trialboot.config import read_config
 from trialboot.core.errors import ConfigError
 from trialboot.core.gate.armed import still_waits
-from trialboot.core.gate.board import Waiting
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
@@ -24,5 +23,5 @@ def is_waiting(host: Host, trial: Trial) -> bool:
     """Return whether the armed candidate waits for a reboot with permission."""
     if trial.phase is not Phase.ARMED:
         return False
-    waiting = store.load(host, store.WAITING, Waiting)
+    waiting = store.WAITING.load(host)
     return still_waits(trial, waiting, store.load_membership(host), asks=asks_others(host))

@@ -24,7 +24,7 @@ from trialboot.loaders.systemd_boot_files import why_not_by_variables
 from trialboot.nextboot.boot_marks import FORETOLD, marked_boots, read_foretold
 from trialboot.nextboot.snapshot import known, try_read
 from trialboot.readers.efi import read_boot_next
-from trialboot.writers import hash_cache, store
+from trialboot.writers import hash_cache
 from trialboot.writers.vault import boot_sets as vault
 from trialboot.writers.vault import parts
 
@@ -83,7 +83,7 @@ def _leads_to(host: Host, menu: Menu, good: BootSet) -> bool:
 
 def lost_partition(host: Host) -> str:
     """Return which boot partition was mounted at the last shutdown and is not now; or empty."""
-    foretold = store.load(host, FORETOLD, marks.Foretold)
+    foretold = FORETOLD.load(host)
     places = foretold.partitions if isinstance(foretold, marks.Foretold) else ()
     return next((place for place in places if _is_lost(host, place)), "")
 

@@ -13,14 +13,17 @@ from trialboot.core.verify.cluster_checks import is_poll_due
 from trialboot.core.verify.cluster_view import ClusterView
 from trialboot.core.verify.verdict import Check
 from trialboot.host.door import Host
+from trialboot.host.records import Record
 from trialboot.readers.cni.runs import with_runs
 from trialboot.verify.sub_workers import run_sub_worker
 from trialboot.writers import store
 
 WORKER: Final = "view-cluster"
-_RECORD: Final = f"{store.RUN}/cluster.json"
-_RESULT: Final[Any] = ClusterView | Unknown
-_SERVICES: Final = f"{store.RUN}/cluster-services.json"
+_VIEW_OR_WHY_NOT: Final[Any] = ClusterView | Unknown
+_RECORD: Final[Record[ClusterView | Unknown]] = Record(
+    f"{store.RUN}/cluster.json", _VIEW_OR_WHY_NOT
+)
+_SERVICES: Final = Record(f"{store.RUN}/cluster-services.json", ClusterView)
 """The Services as this boot has last seen them; it saves requests."""
 _SOCKET_SECONDS: Final = 4.0
 _LIMIT: Final = 65.0
@@ -55,9 +58,7 @@ class ClusterPoller:
 def poll(host: Host) -> ClusterView | Unknown:
     """Return the API server's view of this node, with what this host shows of its containers."""
     try:
-        view: ClusterView | Unknown = run_sub_worker(
-            host, WORKER, work, _RECORD, _RESULT, limit=_LIMIT
-        )
+        view: ClusterView | Unknown = run_sub_worker(host, WORKER, work, _RECORD, limit=_LIMIT)
     except (OSError, TrialbootError) as error:  # somebody other than root runs «trialboot verify»
         return Unknown(f"the API server cannot be asked: {error}")
     return view if isinstance(view, Unknown) else with_runs(host, view)
@@ -71,11 +72,11 @@ def work(host: Host) -> None:
     try:
         view = _read(host)
     except ClusterError as error:
-        store.save(host, _RECORD, Unknown(str(error)))
+        _RECORD.save(host, Unknown(str(error)))
         return
-    store.save(host, _RECORD, view)
+    _RECORD.save(host, view)
     with suppress(StoreError):
-        store.save(host, _SERVICES, replace(view, pods=()))
+        _SERVICES.save(host, replace(view, pods=()))
 
 
 def _read(host: Host) -> ClusterView:
@@ -85,7 +86,7 @@ def _read(host: Host) -> ClusterView:
     from trialboot.cluster.view import read_view  # noqa: PLC0415
 
     config = read_right_part(host).node
-    kept = store.load(host, _SERVICES, ClusterView)
+    kept = _SERVICES.load(host)
     before = kept if isinstance(kept, ClusterView) else None
     with Api(host, config.kubeconfig or None, timeout=_SOCKET_SECONDS) as api:
         return read_view(api, node_name(api, config.name or None), host.boot_id(), before)

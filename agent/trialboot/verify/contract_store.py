@@ -26,6 +26,7 @@ from trialboot.readers import kernel
 from trialboot.verify import proof as proving
 from trialboot.verify.amendments import read_amendments
 from trialboot.writers import store
+from trialboot.writers.contracts import CONTRACTS, CONTRACTS_KEPT
 
 _NOT_READY: Final = "the cluster says that this node is not Ready"
 LOST: Final = (
@@ -38,7 +39,7 @@ LOST: Final = (
 
 def contracts(host: Host) -> tuple[Contract, ...] | Unknown | None:
     """Return the contracts that are kept, newest first."""
-    return store.load(host, store.CONTRACTS, tuple[Contract, ...])
+    return CONTRACTS.load(host)
 
 
 def newest_contract(host: Host) -> Contract | Unknown | None:
@@ -60,16 +61,16 @@ def repair_learned(host: Host) -> None:
     """Restore damaged records from their copies. Only the verify worker writes these records."""
     with suppress(StoreError):  # on a full disk the copies are still read
         for text in (
-            record_repair.repair(host, store.CONTRACTS, tuple[Contract, ...], from_older=True),
+            record_repair.repair(host, CONTRACTS, tuple[Contract, ...], from_older=True),
             record_repair.repair(host, store.REACHED, tuple[str, ...]),
         ):
             if text:
                 complain(text)
     found = contracts(host)
     if isinstance(found, Unknown):
-        record_repair.report_loss(host, store.CONTRACTS, LOST.format(why=found.why))
+        record_repair.report_loss(host, CONTRACTS, LOST.format(why=found.why))
     else:
-        record_repair.forget(host, store.CONTRACTS)
+        record_repair.forget(host, CONTRACTS)
 
 
 def learn_from(host: Host, judgement: Judgement, seen: Observation) -> Contract | Unknown:
@@ -87,7 +88,7 @@ def learn_from(host: Host, judgement: Judgement, seen: Observation) -> Contract 
     fresh = with_node(fresh, seen, older[0] if older else None)
     is_first = not older or is_of_another_cni(older[0], seen.cni, amendments)
     contract = fresh if is_first else renewed(older[0], fresh, amendments.pin)
-    store.save(host, store.CONTRACTS, (contract, *older)[: store.CONTRACTS_KEPT])
+    CONTRACTS.save(host, (contract, *older)[:CONTRACTS_KEPT])
     return contract
 
 
@@ -128,13 +129,13 @@ def _why_not_learn(host: Host, judgement: Judgement, seen: Observation) -> str:
 def remember_unlearned(host: Host, learned: Contract | Unknown, seen: Observation) -> None:
     """Store why nothing was learned from a sample. No change is tried without a contract."""
     if isinstance(learned, Unknown) and has_pod_network(seen.cni):
-        store.save(host, store.UNLEARNED, unlearned_of(learned.why, seen.cni, host.now()))
+        store.UNLEARNED.save(host, unlearned_of(learned.why, seen.cni, host.now()))
     else:
-        store.remove(host, store.UNLEARNED)
+        store.UNLEARNED.remove(host)
 
 
 def remember_proof(host: Host, judgement: Judgement) -> None:
     """Store what a sound boot reached from its pods: later boots are compared with it."""
-    proof = store.load(host, proving.RECORD, Proof)
+    proof = proving.RECORD.load(host)
     if judgement.verdict.outcome is Outcome.SOUND and isinstance(proof, Proof):
         proving.remember(host, proof)

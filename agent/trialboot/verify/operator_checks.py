@@ -8,11 +8,12 @@ from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.operator_checks import OperatorCheck, judge_result, not_run
 from trialboot.host.door import Host
+from trialboot.host.records import Record
 from trialboot.readers.operator_programs import CheckProgram, read_checks
 from trialboot.verify.sub_workers import run_sub_worker
 from trialboot.writers import store
 
-RECORD: Final = f"{store.RUN}/operator-checks.json"
+RECORD: Final = Record(f"{store.RUN}/operator-checks.json", tuple[OperatorCheck, ...])
 MAX_CHECKS: Final = 64
 MAX_SECONDS: Final = 240.0
 """The time limit for all checks together. Their service has a minute more (TimeoutStartSec=)."""
@@ -26,13 +27,12 @@ def gather(host: Host) -> tuple[OperatorCheck, ...] | Unknown | None:
             return None
     except HostError as error:
         return Unknown(str(error))
-    kind = tuple[OperatorCheck, ...]
-    return run_sub_worker(host, "operator-checks", work, RECORD, kind, limit=MAX_SECONDS + 90)
+    return run_sub_worker(host, "operator-checks", work, RECORD, limit=MAX_SECONDS + 90)
 
 
 def work(host: Host) -> None:
     """Run the checks and store the results. Raises `HostError`, `ConfigError`, `StoreError`."""
-    store.save(host, RECORD, run_checks(host, read_config(host), read_checks(host)))
+    RECORD.save(host, run_checks(host, read_config(host), read_checks(host)))
 
 
 def run_checks(

@@ -12,13 +12,12 @@ from trialboot.core.facts import Unknown
 from trialboot.core.verify.proof import Way
 from trialboot.host.door import Host
 from trialboot.host.netns import Namespace, inside, own_inode
+from trialboot.host.records import Record
 from trialboot.readers.pod_networks import parse_service
 from trialboot.readers.reachability import SILENCE, Door, reach
 from trialboot.verify.sub_workers import run_sub_worker
 from trialboot.writers import store
 
-_ASKED: Final = f"{store.RUN}/reach.asked.json"
-_ANSWERED: Final = f"{store.RUN}/reach.json"
 _MAX_WAIT_SECONDS: Final = 90.0
 """Seconds: a little more than the service may take (TimeoutStartSec=)."""
 _MAX_ENVIRONMENT_BYTES: Final = 1 << 20
@@ -45,18 +44,21 @@ class Answered:
     """The API server's Service, if the process has it in its environment."""
 
 
+_ASKED: Final = Record(f"{store.RUN}/reach.asked.json", PacketOrder)
+_ANSWERED: Final = Record(f"{store.RUN}/reach.json", Answered)
+
+
 def reach_from(
     host: Host, namespace: Namespace, door: Door, ways: Sequence[Way], seconds: float
 ) -> Answered | Unknown:
     """Try addresses from a network namespace, for at most twice `seconds`."""
     asked = PacketOrder(inode=namespace.inode, door=door, ways=tuple(ways), seconds=seconds)
-    store.save(host, _ASKED, asked)
+    _ASKED.save(host, asked)
     return run_sub_worker(
         host,
         "reach",
         lambda host: _enter(host, namespace),
         _ANSWERED,
-        Answered,
         limit=_MAX_WAIT_SECONDS,
         instance=str(namespace.pid),
     )
@@ -77,7 +79,7 @@ def work(host: Host, environment: BinaryIO) -> None:
 
     `environment` belongs to the process that owns the namespace. Raises `HostError`, `StoreError`.
     """
-    asked = store.load(host, _ASKED, PacketOrder)
+    asked = _ASKED.load(host)
     if not isinstance(asked, PacketOrder):
         raise HostError(asked.why if asked else "nothing is asked")
     if own_inode(host) != asked.inode:
@@ -91,4 +93,4 @@ def work(host: Host, environment: BinaryIO) -> None:
         errors=tuple(errors[way] for way in asked.ways),
         service=parse_service(environment.read(_MAX_ENVIRONMENT_BYTES)),
     )
-    store.save(host, _ANSWERED, answered)
+    _ANSWERED.save(host, answered)

@@ -34,6 +34,7 @@ from trialboot.host import systemd
 from trialboot.host.door import Host
 from trialboot.host.netns import namespace_of
 from trialboot.host.output import say
+from trialboot.host.records import Record
 from trialboot.readers.cilium_nodes import read_cilium_nodes
 from trialboot.readers.network import read_network
 from trialboot.readers.pod_networks import Pod, read_pods
@@ -42,8 +43,8 @@ from trialboot.verify.packets import Answered, reach_from
 from trialboot.verify.sub_workers import run_sub_worker
 from trialboot.writers import store
 
-RECORD: Final = f"{store.RUN}/proof.json"
-ORDER: Final = f"{store.RUN}/proof.asked.json"
+RECORD: Final = Record(f"{store.RUN}/proof.json", Proof)
+ORDER: Final = Record(f"{store.RUN}/proof.asked.json", PingOrder)
 MAX_PODS: Final = 3
 _MAX_PING_SECONDS: Final = 2.0
 """Seconds; a host of the cluster answers within a few milliseconds, or never."""
@@ -61,8 +62,8 @@ def gather(host: Host, config: Config, order: PingOrder) -> Proof | Unknown | No
     if not asked.enabled and not (asked.pings and systemd.is_systemd_here(host)):
         return None
     try:
-        store.save(host, ORDER, order)
-        found = run_sub_worker(host, "prove", work, RECORD, Proof, limit=4 * 60 + 10)
+        ORDER.save(host, order)
+        found = run_sub_worker(host, "prove", work, RECORD, limit=4 * 60 + 10)
     except StoreError as error:
         found = Unknown(str(error))
     if isinstance(found, Unknown) and not asked.enabled:
@@ -72,26 +73,26 @@ def gather(host: Host, config: Config, order: PingOrder) -> Proof | Unknown | No
 
 def reached_before(host: Host) -> tuple[str, ...] | Unknown | None:
     """Return the targets that were reached on the last sound boot; None on a first one."""
-    return store.load(host, store.REACHED, tuple[str, ...])
+    return store.REACHED.load(host)
 
 
 def remember(host: Host, proof: Proof) -> None:
     """Store the targets that a sound boot has reached. Raises `StoreError`."""
     before = reached_before(host)
     if isinstance(before, Unknown):
-        store.set_aside(host, store.REACHED)
+        store.REACHED.set_aside(host)
     known = before if isinstance(before, tuple) else ()
-    store.save(host, store.REACHED, remembered(proof, known))
+    store.REACHED.save(host, remembered(proof, known))
 
 
 def forget(host: Host) -> None:
     """Forget the reached targets until a sound boot stores new ones. Raises `StoreError`."""
-    store.save(host, store.REACHED, ())
+    store.REACHED.save(host, ())
 
 
 def work(host: Host) -> None:
     """Try the targets and store the result. Raises `HostError`, `ConfigError`, `StoreError`."""
-    store.save(host, RECORD, prove(host, read_config(host)))
+    RECORD.save(host, prove(host, read_config(host)))
 
 
 def prove(host: Host, config: Config) -> Proof:
@@ -108,7 +109,7 @@ def prove(host: Host, config: Config) -> Proof:
 
 def _ping(host: Host, config: Config, pods: Sequence[Pod]) -> tuple[Ping, ...]:
     """Send the pings from the node, and those from the CNI's own endpoint. Raises `HostError`."""
-    order = store.load(host, ORDER, PingOrder) or PingOrder()
+    order = ORDER.load(host) or PingOrder()
     if isinstance(order, Unknown):
         raise HostError(order.why)
     plan = plan_pings(order, _read_surroundings(host, pods))

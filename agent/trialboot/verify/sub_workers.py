@@ -7,6 +7,7 @@ from trialboot.core.errors import TrialbootError
 from trialboot.core.facts import Unknown
 from trialboot.host import systemd
 from trialboot.host.door import Host
+from trialboot.host.records import Record
 from trialboot.writers import store
 
 _T = TypeVar("_T")
@@ -16,8 +17,7 @@ def run_sub_worker(
     host: Host,
     worker: str,
     work: Callable[[Host], None],
-    record: str,
-    kind: type[_T],
+    record: Record[_T],
     *,
     limit: float,
     instance: str = "",
@@ -39,10 +39,10 @@ def run_sub_worker(
             work(host)
     except TrialbootError as error:
         return Unknown(str(error))
-    found = store.load(host, record, kind)
+    found = record.load(host)
     if found is not None:
         return found
-    trouble = store.load(host, store.trouble_of(worker), store.Trouble)
+    trouble = store.trouble_of(worker).load(host)
     # systemd forgets at once how an instance ended, and then reports «success».
     why = "no result" if ended == "success" else f"no result, it ended with «{ended}»"
     return Unknown(f"{unit}: {trouble.why if isinstance(trouble, store.Trouble) else why}")

@@ -169,7 +169,7 @@ def _refused_programs(host: Host, verdict: Verdict) -> str:
         check.name == CheckName.LOAD and check.answer is CheckAnswer.FAIL and check.conclusive
         for check in verdict.checks
     )
-    manifest = store.load(host, load_test.MANIFEST, Manifest)
+    manifest = load_test.MANIFEST.load(host)
     return manifest.seen if is_conclusive and isinstance(manifest, Manifest) else ""
 
 
@@ -177,7 +177,7 @@ def _api_server(host: Host, baseline: Baseline, seen: Observation) -> ApiServer 
     """Return whether the API server has answered in this boot; None if that is no question."""
     if not baseline.asks_cluster or isinstance(seen.cluster, ClusterView):
         return None
-    return store.load(host, store.API_SERVER, ApiServer) or Unknown("nobody has asked it yet")
+    return store.API_SERVER.load(host) or Unknown("nobody has asked it yet")
 
 
 # --- one sample after the other -----------------------------------------------------------------

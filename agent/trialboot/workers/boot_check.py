@@ -29,7 +29,7 @@ def work(host: Host) -> None:
         return
     boot = host.boot_id()
     while True:
-        judgement = store.load(host, store.JUDGEMENT, Judgement)
+        judgement = store.JUDGEMENT.load(host)
         if isinstance(judgement, Judgement) and judgement.boot == boot:
             break
         host.sleep(_PAUSE)

@@ -34,7 +34,7 @@ def work(host: Host) -> None:
     """Make this boot fail, or print why it must not fail."""
     decision = store.read_decision(host)
     trial = decision.trial if isinstance(decision, Decision) else decision
-    order = store.load(host, ORDER, Order)
+    order = ORDER.load(host)
     why = why_not_fail(_read(host, trial, order)) or why_not_whole(host, trial)
     if why or not isinstance(trial, Trial) or not trial.drill or not isinstance(order, Order):
         service.announce(f"the drill makes nothing fail: {why}")
@@ -44,7 +44,7 @@ def work(host: Host) -> None:
         service.announce(f"the drill makes nothing fail: {missing}")
         return
     failed = replace(order, failed_at=host.moment(), failed=host.boot_id())
-    store.save(host, ORDER, failed)
+    ORDER.save(host, failed)
     service.announce(
         f"this is a drill: a {failure.words} on purpose; the machine has to come back by itself"
     )

@@ -16,7 +16,7 @@ _SECONDS = 240.0
 
 def work(host: Host) -> None:
     """Keep the programs if this boot is judged sound: only then are they known to work."""
-    judgement = store.load(host, store.JUDGEMENT, Judgement)
+    judgement = store.JUDGEMENT.load(host)
     if not isinstance(judgement, Judgement) or judgement.boot != host.boot_id():
         say("this boot has no verdict: nothing is kept")
         return

@@ -5,7 +5,6 @@ import sys
 from trialboot.features.load_test import load_test
 from trialboot.host.door import Host
 from trialboot.workers import service
-from trialboot.writers import store
 
 _SECONDS = 40.0
 """Well within TimeoutStartSec of the unit. Programs not loaded by then get no verdict."""
@@ -13,7 +12,7 @@ _SECONDS = 40.0
 
 def work(host: Host) -> None:
     """Store the result for the verdict. The boot continues even if there is no result."""
-    store.save(host, load_test.RESULT, load_test.run(host, seconds=_SECONDS), mode=0o644)
+    load_test.RESULT.save(host, load_test.run(host, seconds=_SECONDS))
 
 
 if __name__ == "__main__":

@@ -36,6 +36,7 @@ from trialboot.features.fleet.stored_state import read_reservation
 from trialboot.host.door import Host
 from trialboot.host.output import complain
 from trialboot.host.record_repair import repair
+from trialboot.host.records import Record
 from trialboot.workers import service
 from trialboot.writers import store
 from trialboot.writers.store import RETRY_REQUEST
@@ -46,6 +47,8 @@ _OVERRULED: Final = (
 )
 _LEAVING_SECONDS: Final = 2.0
 """The timeout of each wait for the API server while the package is being removed."""
+PODS: Final = Record(f"{store.RUN}/pods.json", PodsSeen)
+"""The last poll of this node's pods, kept while the node has our cordon."""
 
 
 def work(host: Host, *, timeout: float = SOCKET_SECONDS) -> None:
@@ -115,7 +118,7 @@ def leave(host: Host) -> None:
 
 def _read_summary(host: Host, config: Config, desired: DesiredState) -> NodeSummary | None:
     """Return the summary to publish; None once a disarmed node has its boot loader back."""
-    trial, outlook = store.read_trial(host), store.load(host, store.OUTLOOK, Outlook)
+    trial, outlook = store.read_trial(host), store.OUTLOOK.load(host)
     if desired.reason == OBSERVING and not trial.pinned:
         return None
     return summary_of(
@@ -132,17 +135,17 @@ def _follow_up(host: Host, result: NodeUpdate) -> None:
     if result.unlabelled:
         complain(f"the Node's labels were not written: {result.unlabelled}")
     if result.retry:
-        service.save_if_possible(lambda: store.save(host, RETRY_REQUEST, host.moment()))
+        service.save_if_possible(lambda: RETRY_REQUEST.save(host, host.moment()))
     if (result.whose and not result.awaits_drain) or not result.cordoned:
         # The next cordon starts afresh.
-        service.save_if_possible(lambda: store.remove(host, store.PODS))
+        service.save_if_possible(lambda: PODS.remove(host))
 
 
 def _read_desired(host: Host) -> DesiredState | None:
     """Return the stored desired state. Set an unreadable one aside, and raise `StoreError`."""
     desired = store.load_desired(host)
     if isinstance(desired, Unknown):
-        aside = store.set_aside(host, store.DESIRED)
+        aside = store.DESIRED.set_aside(host)
         raise StoreError(f"{desired.why}; set aside as {aside}; the next verdict makes a new one")
     return desired
 
@@ -151,11 +154,11 @@ def _follow_absence(
     host: Host, desired: DesiredState, update: NodeUpdate, *, now: Timestamp, is_look: bool
 ) -> None:
     """Store since when this node is out of service, or how long it was."""
-    record = store.load(host, store.ABSENCE, Absence)
+    record = store.ABSENCE.load(host)
     before = record if isinstance(record, Absence) else None
     if before is None and desired.reason != AHEAD:
         return
-    uptime, ordered = host.uptime(), store.load(host, store.ORDERED, float)
+    uptime, ordered = host.uptime(), store.ORDERED.load(host)
     absence = follow(
         before,
         desired,
@@ -165,9 +168,9 @@ def _follow_absence(
         late=is_look and uptime > AFTER_BOOT,
     )
     if absence is None:
-        service.save_if_possible(lambda: store.remove(host, store.ABSENCE))
+        service.save_if_possible(lambda: store.ABSENCE.remove(host))
     elif absence != before:
-        service.save_if_possible(lambda: store.save(host, store.ABSENCE, absence))
+        service.save_if_possible(lambda: store.ABSENCE.save(host, absence))
 
 
 def _look_for_drain(host: Host, api: Api, name: str) -> Drain:
@@ -175,8 +178,8 @@ def _look_for_drain(host: Host, api: Api, name: str) -> Drain:
 
     Single evictions may have another cause, so they count as a drain only until `AFTER_BOOT`.
     """
-    before = store.load(host, store.PODS, PodsSeen)
-    absence = store.load(host, store.ABSENCE, Absence)
+    before = PODS.load(host)
+    absence = store.ABSENCE.load(host)
     since = api.moment()
     if isinstance(absence, Absence) and absence.seconds is None:
         since = absence.since  # it was cordoned before the reboot
@@ -186,11 +189,9 @@ def _look_for_drain(host: Host, api: Api, name: str) -> Drain:
         raise
     except ClusterError as error:
         complain(f"whether somebody drains this node is not known: {error}")
-        service.save_if_possible(
-            lambda: store.remove(host, store.PODS)
-        )  # it may be too old to ask about
+        service.save_if_possible(lambda: PODS.remove(host))  # it may be too old to ask about
         return Drain.NONE
-    service.save_if_possible(lambda: store.save(host, store.PODS, seen))
+    service.save_if_possible(lambda: PODS.save(host, seen))
     if seen.drained:
         return Drain.DONE
     return Drain.BEGUN if seen.evicted and host.uptime() < AFTER_BOOT else Drain.NONE
@@ -208,19 +209,19 @@ def _settled(before: object, desired: DesiredState) -> frozenset[str]:
 @contextmanager
 def _track_api(host: Host, api: Api) -> Iterator[None]:
     """Store whether the API server answers in this boot: «no» first, as a request may hang."""
-    before = store.load(host, store.API_SERVER, ApiServer)
+    before = store.API_SERVER.load(host)
     if isinstance(before, ApiServer) and before.answered:
         yield
         return
     address = api.server
     server = ApiServer(address=address, answered=False, is_own=_is_own(host, address))
-    service.save_if_possible(lambda: store.save(host, store.API_SERVER, server))
+    service.save_if_possible(lambda: store.API_SERVER.save(host, server))
     try:
         yield
     finally:
         if api.answered:
             answered = replace(server, answered=True)
-            service.save_if_possible(lambda: store.save(host, store.API_SERVER, answered))
+            service.save_if_possible(lambda: store.API_SERVER.save(host, answered))
 
 
 def _is_own(host: Host, address: str) -> bool:

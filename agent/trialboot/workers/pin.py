@@ -184,7 +184,7 @@ def _set_meanwhile(host: Host, menu: Menu, trial: Trial) -> str:
     A boot set is kept between the snapshot and this check, which may take a minute.
     """
     once = next_entry(menu) if menu.once else None
-    outlook = store.load(host, store.OUTLOOK, Outlook)
+    outlook = store.OUTLOOK.load(host)
     seen = outlook.once if isinstance(outlook, Outlook) else Unknown("no snapshot")
     if not isinstance(once, Resolved) or isinstance(seen, Unknown):
         return ""
@@ -195,7 +195,7 @@ def _set_meanwhile(host: Host, menu: Menu, trial: Trial) -> str:
 
 def _forget_waiting(host: Host) -> None:
     """Delete the waiting one-shot. A failure is harmless: a reboot only tries what is armed."""
-    service.save_if_possible(lambda: store.remove(host, store.WAITING))
+    service.save_if_possible(lambda: store.WAITING.remove(host))
 
 
 def _let_wait(host: Host, loader: Loader, candidate: Choice) -> None:
@@ -205,7 +205,7 @@ def _let_wait(host: Host, loader: Loader, candidate: Choice) -> None:
     """
     loader.forget_once()
     waiting = Waiting(entry=candidate.entry, fingerprint=candidate.boot_set.fingerprint)
-    store.save(host, store.WAITING, waiting)
+    store.WAITING.save(host, waiting)
 
 
 def perform(host: Host, loader: Loader, action: Action, cache: Cache) -> None:
@@ -230,7 +230,7 @@ def perform(host: Host, loader: Loader, action: Action, cache: Cache) -> None:
 def _perform_on_loader(host: Host, loader: Loader, action: Action) -> None:
     match action:
         case BootOnce(entry):
-            store.remove(host, store.WAITING)
+            store.WAITING.remove(host)
             renew_marks(host)
             loader.boot_once(entry)
         case ForgetOnce(spent=True):

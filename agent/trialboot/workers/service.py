@@ -34,7 +34,7 @@ def _store_trouble(host: Host, worker: str, error: Exception, why: str) -> None:
     trouble = store.Trouble(kind=type(error).__name__, why=why)
     if isinstance(error, VaultRoomError):
         trouble = replace(trouble, place=error.place, lacks=error.lacks)
-    save_if_possible(lambda: store.save(host, store.trouble_of(worker), trouble, mode=0o644))
+    save_if_possible(lambda: store.trouble_of(worker).save(host, trouble))
 
 
 def announce(text: str) -> None:

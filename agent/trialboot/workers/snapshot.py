@@ -6,16 +6,18 @@ from dataclasses import replace
 
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Package, Unknown
+from trialboot.core.nextboot.snapshot import Snapshot
 from trialboot.core.packages.change import PackageChange, difference
 from trialboot.host.door import Host
 from trialboot.host.hashes import Links
+from trialboot.host.records import Record
 from trialboot.nextboot import snapshot
 from trialboot.nextboot.boot_ends import record_ends
 from trialboot.nextboot.outlook import read_outlook
 from trialboot.workers import service
 from trialboot.writers import hash_cache, store
 
-SNAPSHOT = f"{store.STATE}/snapshot.json"
+SNAPSHOT = Record(f"{store.STATE}/snapshot.json", Snapshot, is_large=True)
 
 
 def work(host: Host) -> None:
@@ -33,8 +35,8 @@ def work(host: Host) -> None:
     outlook = replace(
         outlook, packages=_changed_packages(host, taken.packages), condition=taken.condition
     )
-    store.save(host, store.OUTLOOK, outlook, mode=0o644)
-    service.save_if_possible(lambda: store.save(host, SNAPSHOT, taken, is_large=True))
+    store.OUTLOOK.save(host, outlook)
+    service.save_if_possible(lambda: SNAPSHOT.save(host, taken))
 
 
 def exit_on_sigterm() -> None:
@@ -49,10 +51,10 @@ def _changed_packages(
     if isinstance(packages, Unknown):
         return packages
     try:
-        store.save(host, store.PACKAGES_SEEN, packages, is_large=True)
+        store.PACKAGES_SEEN.save(host, packages)
     except StoreError as error:
         return Unknown(str(error))
-    before = store.load(host, store.PACKAGES, tuple[Package, ...])
+    before = store.PACKAGES.load(host)
     if before is None:
         return Unknown("there is no package list from before")
     return before if isinstance(before, Unknown) else difference(before, packages)

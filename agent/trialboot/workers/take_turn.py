@@ -37,10 +37,8 @@ from trialboot.writers import hash_cache, store
 
 def work(host: Host) -> None:
     """Set the boot loader, print on the console what boots and why, and store what boots."""
-    answer = store.load(host, store.PERMISSION, Asked)
-    service.save_if_possible(
-        lambda: store.remove(host, store.PERMISSION)
-    )  # valid for this reboot only
+    answer = store.PERMISSION.load(host)
+    service.save_if_possible(lambda: store.PERMISSION.remove(host))  # valid for this reboot only
     decision = store.read_decision(host)
     if not isinstance(decision, Decision) or not decision.trial.pinned:
         return
@@ -144,7 +142,7 @@ def _foretell(host: Host, menu: Menu, trial: Trial) -> None:
         return
     following = next_entry(menu)
     if isinstance(following, Unknown):
-        store.remove(host, FORETOLD)
+        FORETOLD.remove(host)
         return
     foretold = Foretold(
         boot=boot,
@@ -193,7 +191,7 @@ def _take(host: Host, loader: Loader, candidate: Choice) -> None:
     try:
         renew_marks(host)
         loader.boot_once(candidate.entry)
-        store.remove(host, store.WAITING)
+        store.WAITING.remove(host)
     except (LoaderError, StoreError, OSError):
         with suppress(LoaderError, OSError):
             loader.forget_once()
@@ -204,7 +202,7 @@ def _take_back(host: Host, loader: Loader, candidate: Choice) -> None:
     """Store that the candidate waits, then delete its one-shot."""
     waiting = Waiting(entry=candidate.entry, fingerprint=candidate.boot_set.fingerprint)
     # If this cannot be stored it still waits, because it never had permission (`still_waits`).
-    service.save_if_possible(lambda: store.save(host, store.WAITING, waiting))
+    service.save_if_possible(lambda: store.WAITING.save(host, waiting))
     loader.forget_once()
 
 

@@ -3,16 +3,18 @@
 import sys
 from contextlib import suppress
 from functools import partial
+from typing import Any
 
 from trialboot.config import read_config, read_right_part
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.events import Judgement
-from trialboot.core.verify.facts import Observation
+from trialboot.core.verify.facts import BpfObjects, Observation
 from trialboot.core.verify.verdict import is_idle
 from trialboot.core.words import Outcome
 from trialboot.host.door import Host
 from trialboot.host.output import say
+from trialboot.host.records import Record
 from trialboot.readers.ebpf_objects import read_objects
 from trialboot.report.progress import VerifyProgress, delete_progress, write_progress
 from trialboot.report.rows import causes_first
@@ -20,10 +22,11 @@ from trialboot.verify import contract_store, verification
 from trialboot.workers import service
 from trialboot.writers import store
 
-NETWORK = f"{store.STATE}/network.json"
+NETWORK = Record(f"{store.STATE}/network.json", Observation)
 """The last sample, from which the verdict was made; for people."""
 
-EBPF = f"{store.STATE}/ebpf.json"
+_OBJECTS_OR_WHY_NOT: Any = BpfObjects | Unknown
+EBPF: Record[BpfObjects | Unknown] = Record(f"{store.STATE}/ebpf.json", _OBJECTS_OR_WHY_NOT)
 """The eBPF programs that are loaded, and what is kept of them; for people."""
 
 
@@ -47,11 +50,11 @@ def work(host: Host) -> None:
         raise mistake
     objects = read_objects(host)
     with_headroom = verification.with_headroom(judgement, objects)
-    store.save(host, store.JUDGEMENT, with_headroom, mode=0o644)
+    store.JUDGEMENT.save(host, with_headroom)
     service.save_if_possible(lambda: _learn(host, judgement, observation))
     service.save_if_possible(lambda: contract_store.remember_proof(host, judgement))
-    service.save_if_possible(lambda: store.save(host, NETWORK, observation))
-    service.save_if_possible(lambda: store.save(host, EBPF, objects))
+    service.save_if_possible(lambda: NETWORK.save(host, observation))
+    service.save_if_possible(lambda: EBPF.save(host, objects))
 
 
 def report_progress(host: Host, pending: verification.Pending) -> None:

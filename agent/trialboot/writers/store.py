@@ -11,18 +11,22 @@ from typing import ClassVar, Final
 from trialboot.core import places
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import StoreError
-from trialboot.core.facts import BootId, Unknown
-from trialboot.core.gate.board import Membership
+from trialboot.core.facts import ApiServer, BootId, Package, Unknown
+from trialboot.core.gate.board import Asked, Membership, Waiting
 from trialboot.core.regex import regex
 from trialboot.core.trial.after_downgrade import only_reports, recalled
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.downtime import Absence
+from trialboot.core.trial.events import Judgement
 from trialboot.core.trial.node import DesiredState, Notice
+from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.verify.unlearned import Unlearned
 from trialboot.host import records
 from trialboot.host.door import Host
 from trialboot.host.files import errors_as, sync_folder
 from trialboot.host.record_repair import repair
+from trialboot.host.records import Record
 
 # Re-exported, so that callers need only this module.
 FORMAT: Final = records.FORMAT
@@ -34,53 +38,50 @@ RUN: Final = places.RUN
 SPOOL: Final = f"{STATE}/spool"
 
 STATE_FILE: Final = places.STATE_FILE
-OUTLOOK: Final = f"{RUN}/outlook.json"
-JUDGEMENT: Final = f"{RUN}/judgement.json"
-BOOT_DURATION: Final = f"{RUN}/boot-duration.json"
+OUTLOOK: Final = Record(f"{RUN}/outlook.json", Outlook, mode=0o644)
+JUDGEMENT: Final = Record(f"{RUN}/judgement.json", Judgement, mode=0o644)
+BOOT_DURATION: Final = Record(f"{RUN}/boot-duration.json", float)
 """Seconds from power-on to the first verdict on this boot."""
-API_SERVER: Final = f"{RUN}/api-server.json"
+API_SERVER: Final = Record(f"{RUN}/api-server.json", ApiServer)
 """Whether the API server has answered in this boot."""
-PODS: Final = f"{RUN}/pods.json"
-"""The last poll of this node's pods, kept while the node has our cordon."""
-ABSENCE: Final = f"{STATE}/absence.json"
-"""How long the last trial has kept this node out of service: an `Absence`."""
-ORDERED: Final = f"{RUN}/ordered.json"
+ABSENCE: Final = Record(f"{STATE}/absence.json", Absence)
+"""How long the last trial has kept this node out of service."""
+ORDERED: Final = Record(f"{RUN}/ordered.json", float)
 """When the shutdown that is under way was ordered, in seconds of uptime."""
-CONTRACTS: Final = f"{STATE}/contracts.json"
-UNLEARNED: Final = f"{STATE}/unlearned.json"
-"""Why the last verification learned no contract: an `Unlearned`. No file: it learned one."""
-REACHED: Final = f"{STATE}/reached.json"
+UNLEARNED: Final = Record(f"{STATE}/unlearned.json", Unlearned)
+"""Why the last verification learned no contract. No file: it learned one."""
+REACHED: Final = Record(f"{STATE}/reached.json", tuple[str, ...])
 """The targets that pods have reached on the last sound boot."""
-ENDS: Final = f"{STATE}/ends.json"
-"""How the last boots ended: an `Ends`."""
-COUNTERS: Final = f"{STATE}/counters.json"
-PACKAGES: Final = f"{STATE}/packages.json"
+ENDS: Final = Record(f"{STATE}/ends.json", Ends)
+"""How the last boots ended."""
+COUNTERS: Final = Record(f"{STATE}/counters.json", tuple[tuple[str, int], ...])
+PACKAGES: Final = Record(f"{STATE}/packages.json", tuple[Package, ...])
 """The package list whose changes are all in the journal of transactions."""
-PACKAGES_SEEN: Final = f"{STATE}/packages-seen.json"
+PACKAGES_SEEN: Final = Record(f"{STATE}/packages-seen.json", tuple[Package, ...], is_large=True)
 """The package list of the last snapshot."""
-MEMBERSHIP: Final = f"{STATE}/fleet.json"
-"""What this node remembers of its fleet: a `Membership`."""
-UNKNOWN_SINCE: Final = f"{STATE}/next-unknown.json"
+MEMBERSHIP: Final = Record(f"{STATE}/fleet.json", Membership)
+"""What this node remembers of its fleet."""
+UNKNOWN_SINCE: Final = Record(f"{STATE}/next-unknown.json", str)
 """Since when the wanted boot set has been unknown. No file: it is known."""
-WAITING: Final = f"{STATE}/waiting.json"
-"""The one-shot that waits for a reboot with permission: a `Waiting`. No file: none waits."""
-ASKED: Final = f"{RUN}/fleet.json"
-"""The fleet's last answer, for people and metrics: an `Asked`."""
-PERMISSION: Final = f"{RUN}/leave"
-"""The fleet's answer to the reboot that is under way: an `Asked`."""
-REBOOT_INTENT: Final = f"{RUN}/reboot-intent.json"
+WAITING: Final = Record(f"{STATE}/waiting.json", Waiting)
+"""The one-shot that waits for a reboot with permission. No file: none waits."""
+ASKED: Final = Record(f"{RUN}/fleet.json", Asked, mode=0o644)
+"""The fleet's last answer, for people and metrics."""
+PERMISSION: Final = Record(f"{RUN}/leave", Asked)
+"""The fleet's answer to the reboot that is under way."""
+REBOOT_INTENT: Final = Record(f"{RUN}/reboot-intent.json", str)
 """When `may-reboot` last asked the worker to reserve this node's turn: a `Timestamp`."""
-RETRY_REQUEST: Final = f"{RUN}/retry-request.json"
+RETRY_REQUEST: Final = Record(f"{RUN}/retry-request.json", str)
 """When the node worker found the request of `kubectl trialboot retry`: a `Timestamp`."""
 
-_DECISION: Final = f"{STATE}/decision.json"
-_VOLATILE_DECISION: Final = f"{RUN}/decision.json"
+_DECISION: Final = Record(f"{STATE}/decision.json", Decision)
+_VOLATILE_DECISION: Final = Record(f"{RUN}/decision.json", Decision)
 """The decision of this boot, while `_DECISION` cannot be written."""
-DESIRED: Final = f"{STATE}/wish.json"
-DELIVERED: Final = f"{STATE}/delivered.json"
-CONTRACTS_KEPT: Final = 3
+DESIRED: Final = Record(f"{STATE}/wish.json", DesiredState)
 NOTICES_REMEMBERED: Final = 64
-_SET_ASIDE: Final = regex(r"set aside as (\S+)")
+_SET_ASIDE_AS: Final = "set aside as"
+"""Precedes a file's name in `Trial.report_only`. Older releases write it, so it is a format."""
+_SET_ASIDE: Final = regex(rf"{_SET_ASIDE_AS} (\S+)")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -99,6 +100,9 @@ class Delivered:
     notices: tuple[str, ...] = ()
 
 
+DELIVERED: Final = Record(f"{STATE}/delivered.json", Delivered)
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Trouble:
     """Why a worker failed: the name of the error's class, and its text."""
@@ -113,13 +117,13 @@ class Trouble:
 @errors_as(StoreError)
 def save_decision(host: Host, decision: Decision) -> None:
     """Store a decision, before its first effect. Raises `StoreError`."""
-    save(host, _DECISION, decision)
+    _DECISION.save(host, decision)
     host.path(_VOLATILE_DECISION).unlink(missing_ok=True)
 
 
 def save_decision_for_this_boot(host: Host, decision: Decision) -> None:
     """Store a decision until the next boot, because the disk cannot be written."""
-    save(host, _VOLATILE_DECISION, decision)
+    _VOLATILE_DECISION.save(host, decision)
 
 
 def read_decision(host: Host) -> Decision | Unknown | None:
@@ -128,7 +132,7 @@ def read_decision(host: Host) -> Decision | Unknown | None:
     A damaged one is Unknown to them, so they leave the host unchanged until the daemon has
     rewritten it.
     """
-    held = load(host, _VOLATILE_DECISION, Decision)
+    held = _VOLATILE_DECISION.load(host)
     if isinstance(held, Decision):
         return held
     return records.load_file(host.path(_DECISION), Decision, _DECISION)
@@ -136,7 +140,7 @@ def read_decision(host: Host) -> Decision | Unknown | None:
 
 def load_ends(host: Host) -> Ends | None:
     """Return how the last boots ended; None without a readable record."""
-    ends = load(host, ENDS, Ends)
+    ends = ENDS.load(host)
     return ends if isinstance(ends, Ends) else None
 
 
@@ -150,16 +154,16 @@ def load_decision(host: Host) -> Decision:
         repair(host, _DECISION, Decision)
     decision = read_decision(host)
     if not isinstance(decision, Decision):
-        decision = load(host, _DECISION, Decision)
+        decision = _DECISION.load(host)
     if isinstance(decision, Decision):
         return _recall(host, decision)
     if decision is None:
         return Decision(trial=Trial())
     try:
-        aside = set_aside(host, _DECISION)
+        aside = _DECISION.set_aside(host)
     except StoreError as error:  # a read-only disk must not end the daemon
         return Decision(trial=Trial(report_only=f"{decision.why}; {error}"))
-    why = f"{decision.why}; it was set aside as {aside}"
+    why = f"{decision.why}; it was {_SET_ASIDE_AS} {aside}"
     report_only = Decision(trial=Trial(report_only=why))
     # Without a file, the next start of the daemon would start from scratch and act.
     with suppress(StoreError):
@@ -200,12 +204,12 @@ def read_trial(host: Host) -> Trial:
 def save_desired(host: Host, desired: DesiredState) -> None:
     """Store the Node's desired state, with the Events that were not delivered before."""
     notices = {notice.key: notice for notice in (*pending_notices(host), *desired.notices)}
-    save(host, DESIRED, replace(desired, notices=tuple(notices.values())))
+    DESIRED.save(host, replace(desired, notices=tuple(notices.values())))
 
 
 def load_desired(host: Host) -> DesiredState | Unknown | None:
     """Return the stored desired state."""
-    return load(host, DESIRED, DesiredState)
+    return DESIRED.load(host)
 
 
 def pending_notices(host: Host) -> tuple[Notice, ...]:
@@ -219,7 +223,7 @@ def pending_notices(host: Host) -> tuple[Notice, ...]:
 
 def save_delivered(host: Host, delivered: Delivered) -> None:
     """Store what the API server has accepted."""
-    save(host, DELIVERED, delivered)
+    DELIVERED.save(host, delivered)
 
 
 def save_notices(host: Host, notices: tuple[str, ...]) -> None:
@@ -231,12 +235,12 @@ def save_notices(host: Host, notices: tuple[str, ...]) -> None:
 
 def load_delivered(host: Host) -> Delivered | Unknown | None:
     """Return what the API server has accepted."""
-    return load(host, DELIVERED, Delivered)
+    return DELIVERED.load(host)
 
 
 def load_away(host: Host, boot: BootId) -> float | None:
     """Return the seconds out of service for the trial that ended in this boot, or None."""
-    absence = load(host, ABSENCE, Absence)
+    absence = ABSENCE.load(host)
     return absence.seconds if isinstance(absence, Absence) and absence.boot == boot else None
 
 
@@ -251,7 +255,7 @@ def load_membership(host: Host) -> Membership:
 
     If the file cannot be read, the board counts as seen, so a missing answer is a refusal.
     """
-    membership = load(host, MEMBERSHIP, Membership)
+    membership = MEMBERSHIP.load(host)
     if isinstance(membership, Unknown):
         return Membership(seen=True)
     return membership or Membership()
@@ -277,6 +281,6 @@ def forget_judgement(host: Host) -> None:
     host.path(JUDGEMENT).unlink(missing_ok=True)
 
 
-def trouble_of(worker: str) -> str:
-    """Return the file in which a worker stores why it failed."""
-    return f"{RUN}/{worker}.trouble"
+def trouble_of(worker: str) -> Record[Trouble]:
+    """Return the record in which a worker stores why it failed."""
+    return Record(f"{RUN}/{worker}.trouble", Trouble, mode=0o644)

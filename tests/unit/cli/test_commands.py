@@ -42,6 +42,7 @@ from trialboot.report.status_screen import status_screen
 from trialboot.report.why_screen import why_screen
 from trialboot.verify.proof import reached_before
 from trialboot.writers import store
+from trialboot.writers.contracts import CONTRACTS
 
 # --- reading ------------------------------------------------------------------------------------
 
@@ -444,7 +445,7 @@ def test_a_fault_has_a_code_of_its_own(
 
 
 def test_with_the_contract_it_is_forgotten_who_answered(shell: Shell) -> None:
-    store.save(shell.host, store.CONTRACTS, (contract(),))
+    store.save(shell.host, CONTRACTS, (contract(),))
     store.save(shell.host, store.REACHED, ("gateway",))
     assert shell.run("contract", "--forget") == 0
     assert reached_before(shell.host) == ()

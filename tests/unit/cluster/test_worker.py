@@ -17,6 +17,7 @@ from trialboot.core.trial.downtime import Absence
 from trialboot.core.trial.reboot_cordon import AFTER_BOOT
 from trialboot.host.door import Host
 from trialboot.workers import node
+from trialboot.workers.node import PODS
 from trialboot.writers import store
 
 pytestmark = pytest.mark.usefixtures("compared")
@@ -228,7 +229,7 @@ def test_single_eviction_delays_the_uncordon_for_a_limited_time(
     write(host.root, "/proc/uptime", f"{AFTER_BOOT:.2f} 0.00\n")
     node.work(host)
     assert server.nodes["node-a"]["spec"] == {}
-    assert not host.exists(store.PODS)
+    assert not host.exists(PODS)
 
 
 def test_operator_can_end_the_wait_for_a_drain(

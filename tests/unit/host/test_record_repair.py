@@ -13,6 +13,7 @@ from trialboot.features.rehearsal.last_result import RECORD
 from trialboot.host import record_repair, records
 from trialboot.host.door import Host
 from trialboot.writers import store
+from trialboot.writers.contracts import CONTRACTS
 
 REACHED: Final = "/var/lib/trialboot/reached.json"
 WORDS: Final = tuple[str, ...]
@@ -41,7 +42,7 @@ def copy_of(host: Host) -> Path:
 
 def test_the_records_that_decide_something_have_a_copy() -> None:
     assert {
-        *(f"{store.STATE}/decision.json", store.CONTRACTS, store.REACHED, MANIFEST, RECORD),
+        *(f"{store.STATE}/decision.json", CONTRACTS, store.REACHED, MANIFEST, RECORD),
         *(store.DESIRED, store.DELIVERED, store.MEMBERSHIP),
     } == records.COPIED
 
@@ -158,11 +159,11 @@ def test_a_repaired_record_is_told_for_a_day_and_a_lost_one_until_there_is_one_a
     host: Host, tmp_path: Path
 ) -> None:
     record_repair.report_loss(host, REACHED, "repaired", is_repaired=True)
-    record_repair.report_loss(host, store.CONTRACTS, "lost")
+    record_repair.report_loss(host, CONTRACTS, "lost")
     assert record_repair.losses(host) == ("lost", "repaired")
     up(tmp_path, 100 + record_repair.SHOWN + 1)
     assert record_repair.losses(host) == ("lost",)
-    record_repair.forget(host, store.CONTRACTS)
+    record_repair.forget(host, CONTRACTS)
     assert record_repair.losses(host) == ()
 
 

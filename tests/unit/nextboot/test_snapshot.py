@@ -49,6 +49,7 @@ from trialboot.nextboot import snapshot
 from trialboot.nextboot.boot_marks import foretell
 from trialboot.nextboot.outlook import read_outlook
 from trialboot.writers import hash_cache, store
+from trialboot.writers.contracts import CONTRACTS
 from trialboot.writers.vault import boot_sets, own_files, parts
 from trialboot.writers.vault.boot_sets import Sources
 
@@ -464,7 +465,7 @@ def test_a_node_tries_no_change_before_it_has_a_contract(upgraded: Debian) -> No
     (why,) = wanted_by(upgraded).obstacles
     assert why.endswith("there is none yet: cilium-agent is too young")
     here = CniPromise(plugins=("cilium-cni",))
-    store.save(upgraded.host, store.CONTRACTS, (replace(contract(), cni=here),))
+    store.save(upgraded.host, CONTRACTS, (replace(contract(), cni=here),))
     assert wanted_by(upgraded).obstacles == ()
 
 

@@ -20,6 +20,7 @@ from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase
 from trialboot.nextboot.waiting import asks_others
 from trialboot.writers import store
+from trialboot.writers.contracts import CONTRACTS
 
 
 @pytest.fixture
@@ -95,7 +96,7 @@ def test_a_node_that_has_just_joined_a_cluster_names_no_kind(host, trial):
 
 @pytest.mark.parametrize(
     ("path", "text"),
-    [("/etc/trialboot/trialboot.toml", "[fleet\n"), (store.CONTRACTS, "half a record")],
+    [("/etc/trialboot/trialboot.toml", "[fleet\n"), (CONTRACTS, "half a record")],
 )
 def test_a_node_of_unknown_kind_has_no_candidate(host, trial, path, text):
     assert candidate_of(look(host, trial))

@@ -46,6 +46,7 @@ from trialboot.features.fleet import command as fleet  # noqa: F401  nobody may 
 from trialboot.features.history import command as history  # noqa: F401  nobody may not load them
 from trialboot.report import why_screen  # noqa: F401  nobody may not load it
 from trialboot.writers import store
+from trialboot.writers.contracts import CONTRACTS
 
 HERE: Final = Path(__file__).parent
 WIDTH: Final = 80
@@ -643,7 +644,7 @@ def reader_is_not_root_and_the_daemon_is_down(node: Life) -> str:
 @variant
 def on_a_calm_evening(node: Life) -> str:
     """What does not depend on the phase."""
-    store.save(node.host, store.CONTRACTS, (contract(),))
+    store.save(node.host, CONTRACTS, (contract(),))
     said = "\n".join(run(node, command) for command in ("contract", "config --check"))
     with redirect_stdout(Terminal()) as screen:
         print_screen(verdict_screen(worse()))
@@ -892,7 +893,7 @@ def test_why_keeps_the_cause_under_many_later_moments(root: Path) -> None:
 
 def test_verify_without_rights_answers_at_once(root: Path) -> None:
     node = steady_with_a_known_good(root)
-    store.save(node.host, store.CONTRACTS, (contract(),))
+    store.save(node.host, CONTRACTS, (contract(),))
     with as_nobody():
         said = run(node, "verify")
     assert said.startswith("$ trialboot verify\nUNSURE\n")

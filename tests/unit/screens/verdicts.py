@@ -25,6 +25,7 @@ from trialboot.features.load_test.rules.result import (
 from trialboot.host.door import Host
 from trialboot.verify import verification
 from trialboot.writers import store
+from trialboot.writers.contracts import CONTRACTS
 
 BOOT: Final = BootId("0b5ff85b-2a12-4b58-8a6e-5f2f8a5d1c11")
 HEALTHY: Final = replace(
@@ -72,7 +73,7 @@ BARE: Final = replace(HEALTHY, attachments=(), rules=(), sysctls=(), links=(ETH0
 def with_cilium(host: Host) -> None:
     """Leave what a sound boot with Cilium has taught, and its objects, which were all taken."""
     learned = replace(contract(HEALTHY), cni=CniPromise(agents=(CILIUM.name,)))
-    store.save(host, store.CONTRACTS, (learned,))
+    store.save(host, CONTRACTS, (learned,))
     _keep_objects(host, tried=len(OBJECTS))
 
 

@@ -22,6 +22,7 @@ from trialboot.core.words import Control, Outcome, Phase
 from trialboot.host.door import Host
 from trialboot.verify import cluster_poll, contract_store, verification
 from trialboot.writers import store
+from trialboot.writers.contracts import CONTRACTS
 
 NODE = replace(FLANNEL, gateways=())
 SEEN = Observation(network=replace(NODE.network, routes=()), cni=NODE.cni, modules=())
@@ -48,7 +49,7 @@ def server(keys: pki.PKI) -> Iterator[ApiServer]:
 def host(tmp_path: Path, keys: pki.PKI, server: ApiServer) -> Host:
     made = debian(tmp_path).host
     kubelet.install(tmp_path, keys, server.url)
-    store.save(made, store.CONTRACTS, (promise(replace(NODE, routes=())),))
+    store.save(made, CONTRACTS, (promise(replace(NODE, routes=())),))
     return made
 
 

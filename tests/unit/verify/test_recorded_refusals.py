@@ -20,6 +20,7 @@ from trialboot.host.door import Host
 from trialboot.readers.cni.agents import read_agents
 from trialboot.verify.verification import verify
 from trialboot.writers import store
+from trialboot.writers.contracts import CONTRACTS
 
 LOG = json.loads((FOLDER / "cilium-1.17-refused-log.json").read_text(encoding="utf-8"))
 SENTENCE = (
@@ -53,7 +54,7 @@ class Replay:
         """Return the verdict on a network that is `starting` until the first refusal."""
         # Only a silent gateway would be asked, through this machine's own links.
         assert all(gateway.answers for gateway in or_empty(healthy.network.gateways))
-        store.save(self._host, store.CONTRACTS, (promise(healthy),))
+        store.save(self._host, CONTRACTS, (promise(healthy),))
 
         def look(host: Host) -> Observation:
             node = starting if self.uptime < FIRST_REFUSAL else refused

@@ -10,10 +10,11 @@ import pytest
 from trialboot.core.errors import ConfigError, HostError
 from trialboot.core.facts import Unknown
 from trialboot.host.door import Host
+from trialboot.host.records import Record
 from trialboot.verify.sub_workers import run_sub_worker
 from trialboot.writers import store
 
-RECORD = "/run/trialboot/numbers.json"
+RECORD = Record("/run/trialboot/numbers.json", tuple[int, ...])
 
 
 def leave(host: Host) -> None:
@@ -25,7 +26,7 @@ def leave_nothing(_host: Host) -> None:
 
 
 def run(host: Host, work: Callable[[Host], None]) -> tuple[int, ...] | Unknown:
-    return run_sub_worker(host, "numbers", work, RECORD, tuple[int, ...], limit=10.0)
+    return run_sub_worker(host, "numbers", work, RECORD, limit=10.0)
 
 
 def with_systemd(root: Path, work: Callable[[Host], None], result: str) -> Host:

@@ -130,8 +130,8 @@ def _why_unknown(fact: object) -> str:
 
 def _untried(host: Host) -> str:
     """Return which compiled programs of the CNI could not be tried, by the last load test."""
-    manifest = store.load(host, load_test.MANIFEST, Manifest)
-    test = store.load(host, load_test.RESULT, LoadTest)
+    manifest = load_test.MANIFEST.load(host)
+    test = load_test.RESULT.load(host)
     if not isinstance(manifest, Manifest) or not isinstance(test, LoadTest):
         return ""
     return untried_objects(manifest, test, test.boot)
@@ -222,7 +222,7 @@ def _board(host: Host, api: Api) -> SeenBoard | Unknown:
                 return SeenBoard(seen=False)
             policies = _guarded(lambda: has_policies(api))
     except TrialbootError as error:
-        membership = store.load(host, store.MEMBERSHIP, Membership)
+        membership = store.MEMBERSHIP.load(host)
         if isinstance(membership, Membership) and membership.seen:
             return SeenBoard(seen=True, trouble=str(error))
         # Without the manifest, nodes also lack the right to read the board.

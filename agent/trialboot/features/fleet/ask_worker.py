@@ -69,7 +69,7 @@ def work(host: Host) -> None:
 
     Then cordon the node, if this reboot tries the candidate.
     """
-    store.remove(host, store.PERMISSION)
+    store.PERMISSION.remove(host)
     decision = store.read_decision(host)
     armed = armed_candidate(decision) if isinstance(decision, Decision) else None
     if armed is None or not isinstance(decision, Decision) or is_armed(host) is not True:
@@ -86,8 +86,8 @@ def work(host: Host) -> None:
         return
     if waits:
         asked = _remember(host, armed, _ask(host, decision.trial, armed))
-        store.save(host, store.PERMISSION, asked)
-        service.save_if_possible(lambda: store.save(host, store.ASKED, asked, mode=0o644))
+        store.PERMISSION.save(host, asked)
+        service.save_if_possible(lambda: store.ASKED.save(host, asked))
         if not asked.permission.is_given:
             return
     _cordon(host, before_trial(decision.trial, armed, host.moment()))
@@ -132,10 +132,10 @@ def _ask(host: Host, trial: Trial, armed: Choice) -> Asked:
         last = read_answer(host)
         if isinstance(error, _UnreachedError) and last and last.permission.is_given:
             missed = without_answer(reservation, trial, armed, asked.at)
-            service.save_if_possible(lambda: store.save(host, RESERVATION, missed))
+            service.save_if_possible(lambda: RESERVATION.save(host, missed))
         return replace(asked, permission=_answer(trial, away))
     if reservation and not asked.permission.is_given:
-        service.save_if_possible(lambda: store.save(host, RESERVATION, released(reservation)))
+        service.save_if_possible(lambda: RESERVATION.save(host, released(reservation)))
     return asked
 
 
@@ -153,7 +153,7 @@ def _ask_lock(host: Host, config: Config, trial: Trial) -> Permission:
     if permission.answer is Answer.AWAY and held_since(reservation, host.moment()):
         return _RESERVED
     if reservation and not permission.is_given:
-        service.save_if_possible(lambda: store.save(host, RESERVATION, released(reservation)))
+        service.save_if_possible(lambda: RESERVATION.save(host, released(reservation)))
     return permission
 
 
@@ -207,8 +207,8 @@ def _remember(host: Host, armed: Choice, asked: Asked) -> Asked:
     try:
         if asked.permission.is_given:
             waiting = Waiting(entry=armed.entry, fingerprint=armed.boot_set.fingerprint)
-            store.save(host, store.WAITING, waiting)
-            store.save(host, store.MEMBERSHIP, membership)
+            store.WAITING.save(host, waiting)
+            store.MEMBERSHIP.save(host, membership)
     except StoreError as error:
         return replace(asked, permission=Permission(answer=Answer.WAIT, why=str(error)))
     return asked

@@ -7,11 +7,10 @@ from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Candidate
 from trialboot.core.nextboot.change import Change
 from trialboot.core.nextboot.snapshot import BootDetail, Snapshot
-from trialboot.core.verify.contract import Contract
 from trialboot.features.fleet.rules.identity import cohort_of, parts_of
 from trialboot.host.door import Host
 from trialboot.readers.cni.configuration import read_configuration
-from trialboot.writers import store
+from trialboot.writers.contracts import CONTRACTS
 
 
 def read_candidate(
@@ -31,7 +30,7 @@ def read_candidate(
     parts = parts_of(before, after, rows, taken.packages)
     if not parts:
         return None
-    contracts = store.load(host, store.CONTRACTS, tuple[Contract, ...])
+    contracts = CONTRACTS.load(host)
     if isinstance(contracts, Unknown):
         return None
     try:

@@ -108,13 +108,13 @@ def _poll_board(host: Host, config: Config) -> None:
             raise
         # Otherwise there is no board: this host has no cluster, or its nodes may not read one.
     _store_answer(host, result.asked)
-    store.save(host, LOOKED, result.looked)
+    LOOKED.save(host, result.looked)
     _remember(host, seen=seen, at=result.asked.at, policies=result.has_policies)
 
 
 def _member(host: Host, config: Config, api: Api, trial: Trial, before: Membership) -> ThisNode:
     since, candidate = armed_since(trial), armed(trial)
-    outlook = store.load(host, store.OUTLOOK, Outlook)
+    outlook = store.OUTLOOK.load(host)
     node, reservation = node_name(api, config.node.name or None), read_reservation(host, trial)
     is_control_plane = read_is_control_plane(host)
     if is_control_plane is None and candidate:
@@ -199,10 +199,10 @@ def _settle(
 
 def _take_intent(host: Host) -> bool:
     """Return whether `may-reboot` has just asked for a reservation, and delete its request."""
-    asked_at = store.load(host, REBOOT_INTENT, str)
+    asked_at = REBOOT_INTENT.load(host)
     if not isinstance(asked_at, str):
         return False
-    store.remove(host, REBOOT_INTENT)
+    REBOOT_INTENT.remove(host)
     return seconds_since(Timestamp(asked_at), host.moment()) < _INTENT_LASTS
 
 
@@ -210,13 +210,13 @@ def _store_reservation(
     host: Host, trial: Trial, reserved: Timestamp, before: Reservation | None
 ) -> None:
     """Store since when this node holds its turn; `reserved` is empty if it does not."""
-    candidate, after = armed(trial), released(before)
+    candidate, after = armed(trial), before and released(before)
     if candidate and reserved:
         after = renewed(before, trial, candidate, reserved)
     if after is None and host.exists(RESERVATION):
-        store.remove(host, RESERVATION)
-    elif after != before:
-        store.save(host, RESERVATION, after)
+        RESERVATION.remove(host)
+    elif after and after != before:
+        RESERVATION.save(host, after)
 
 
 def _ask_policies(api: Api) -> bool | None:
@@ -237,7 +237,7 @@ def _subject(member: ThisNode) -> Candidate | None:
 
 
 def _store_answer(host: Host, asked: Asked) -> None:
-    service.save_if_possible(lambda: store.save(host, store.ASKED, asked, mode=0o644))
+    service.save_if_possible(lambda: store.ASKED.save(host, asked))
 
 
 def _remember(
@@ -245,8 +245,8 @@ def _remember(
 ) -> None:
     """Update the membership record, keeping the current values of its other fields."""
     repair(host, store.MEMBERSHIP, Membership)
-    if isinstance(store.load(host, store.MEMBERSHIP, Membership), Unknown):
-        store.set_aside(host, store.MEMBERSHIP)
+    if isinstance(store.MEMBERSHIP.load(host), Unknown):
+        store.MEMBERSHIP.set_aside(host)
     now = store.load_membership(host)
     after = replace(
         now,
@@ -255,7 +255,7 @@ def _remember(
         has_policies=now.has_policies if policies is None else policies,
     )
     if after != now:
-        store.save(host, store.MEMBERSHIP, after)
+        store.MEMBERSHIP.save(host, after)
 
 
 def _read_trial(host: Host) -> Trial:
@@ -280,7 +280,7 @@ def _reserve_slot(host: Host, config: Config) -> bool:
     if why := why_in_vain(before):
         permission = Permission(answer=Answer.WAIT, why=why)
     elif _take_intent(host):
-        store.remove(host, LOOKED)  # the slot is given back later, even if the answer is lost
+        LOOKED.remove(host)  # the slot is given back later, even if the answer is lost
         permission = fleetlock_client.take_slot(host, config.fleet.lock, config.fleet.group)
         reserved = now if permission.is_given else NEVER
     _store_reservation(host, trial, reserved, before)
@@ -298,5 +298,5 @@ def _give_slot_back(host: Host, config: Config) -> None:
     if isinstance(node, Unknown):
         raise HostError(f"no slot is given back: {node.why}")
     fleetlock_client.steady_state(config.fleet.lock, config.fleet.group, node)
-    store.save(host, LOOKED, Looked(boot=host.boot_id()))
+    LOOKED.save(host, Looked(boot=host.boot_id()))
     _remember(host, seen=store.load_membership(host).seen, at=host.moment())

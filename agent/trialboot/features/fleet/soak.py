@@ -10,11 +10,12 @@ from trialboot.core.verify.contract import Contract
 from trialboot.features.fleet.rules.soak import Observed
 from trialboot.features.fleet.rules.soak_checks import SoakBaseline, observe
 from trialboot.host.door import Host
+from trialboot.host.records import Record
 from trialboot.verify.amendments import read_amendments
 from trialboot.verify.contract_store import newest_contract
 from trialboot.writers import store
 
-_BASELINE: Final = f"{store.STATE}/soak.json"
+_BASELINE: Final = Record(f"{store.STATE}/soak.json", SoakBaseline)
 
 
 def judge_soak(
@@ -30,7 +31,7 @@ def judge_soak(
 
 def _baseline(host: Host, fingerprint: Fingerprint) -> SoakBaseline:
     """Return the stored baseline; the first poll of a soak takes it from the contract."""
-    stored = store.load(host, _BASELINE, SoakBaseline)
+    stored = _BASELINE.load(host)
     if isinstance(stored, SoakBaseline) and stored.fingerprint == fingerprint:
         return stored
     contract = newest_contract(host)
@@ -39,5 +40,5 @@ def _baseline(host: Host, fingerprint: Fingerprint) -> SoakBaseline:
     baseline = SoakBaseline(
         fingerprint=fingerprint, workloads=contract.workloads, resources=contract.resources
     )
-    store.save(host, _BASELINE, baseline)
+    _BASELINE.save(host, baseline)
     return baseline

@@ -14,17 +14,18 @@ from trialboot.features.fleet.rules.poll import Looked
 from trialboot.features.fleet.rules.poll_times import Remembered, share_of
 from trialboot.features.fleet.rules.reservation import Reservation, current
 from trialboot.host.door import Host
+from trialboot.host.records import Record
 from trialboot.writers import store
 
-LOOKED: Final = f"{store.STATE}/looked.json"
-"""The result of the last poll of the board: a `Looked`."""
-RESERVATION: Final = f"{store.STATE}/reservation.json"
-"""This node's turn, taken before a shutdown: a `Reservation`."""
+LOOKED: Final = Record(f"{store.STATE}/looked.json", Looked)
+"""The result of the last poll of the board."""
+RESERVATION: Final = Record(f"{store.STATE}/reservation.json", Reservation)
+"""This node's turn, taken before a shutdown."""
 
 
 def read_remembered(host: Host, trial: Trial, outlook: Outlook | None) -> Remembered:
     """Return the state that determines when this node polls the board next."""
-    last = store.load(host, LOOKED, Looked)
+    last = LOOKED.load(host)
     return Remembered(
         trial=trial,
         wanted=candidate_of(outlook) if outlook else None,
@@ -39,26 +40,26 @@ def read_remembered(host: Host, trial: Trial, outlook: Outlook | None) -> Rememb
 
 def read_reservation(host: Host, trial: Trial) -> Reservation | None:
     """Return the reservation for the armed candidate; None if there is none."""
-    stored = store.load(host, RESERVATION, Reservation)
+    stored = RESERVATION.load(host)
     return current(stored if isinstance(stored, Reservation) else None, trial)
 
 
 def read_is_control_plane(host: Host) -> bool | None:
     """Return whether a poll in this boot found this node in the control plane; None: not read."""
-    last = store.load(host, LOOKED, Looked)
+    last = LOOKED.load(host)
     is_current = isinstance(last, Looked) and last.boot == host.boot_id()
     return last.is_control_plane if isinstance(last, Looked) and is_current else None
 
 
 def read_answer(host: Host) -> Asked | None:
     """Return the fleet's last answer in this boot; None if there is none."""
-    asked = store.load(host, store.ASKED, Asked)
+    asked = store.ASKED.load(host)
     return asked if isinstance(asked, Asked) else None
 
 
 def read_candidate_of(host: Host, armed: Choice) -> Candidate | Unknown:
     """Return what the armed candidate changes, if the last outlook was about the same one."""
-    outlook = store.load(host, store.OUTLOOK, Outlook)
+    outlook = store.OUTLOOK.load(host)
     if not isinstance(outlook, Outlook):
         return outlook or Unknown("what it changes was not read in this boot")
     wanted = outlook.wanted

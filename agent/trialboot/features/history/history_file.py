@@ -8,14 +8,15 @@ from trialboot.core.trial.values import Trial, last_failure_is_shared
 from trialboot.core.words import Phase
 from trialboot.features.history.rules.boots import History, PastBoot, last_sound_start
 from trialboot.host.door import Host
+from trialboot.host.records import Record
 from trialboot.writers import store
 
-HISTORY: Final = f"{store.STATE}/history.json"
+HISTORY: Final = Record(f"{store.STATE}/history.json", tuple[PastBoot, ...])
 
 
 def read_history(host: Host) -> History | Unknown:
     """Return the history; empty if there is none, Unknown if it cannot be read."""
-    history = store.load(host, HISTORY, tuple[PastBoot, ...])
+    history = HISTORY.load(host)
     return () if history is None else history
 
 

@@ -49,7 +49,7 @@ class Historian:
     def _record(self, trial: Trial, outlook: Outlook | None, away: float | None) -> None:
         history = read_history(self._host)
         if isinstance(history, Unknown):
-            aside = store.set_aside(self._host, HISTORY)
+            aside = HISTORY.set_aside(self._host)
             journal.log(f"a new history is begun: {history.why}; it was set aside as {aside}")
             history = ()
         if not self._is_restored:
@@ -57,7 +57,7 @@ class Historian:
         if trial.boot != self._boot and all(past.boot != trial.boot for past in history):
             return  # an earlier boot's entry may be updated (a blessing ends late), not added
         started = self._host.now() - timedelta(seconds=self._host.uptime())
-        seconds = store.load(self._host, store.BOOT_DURATION, float)
+        seconds = store.BOOT_DURATION.load(self._host)
         runs = trial.running
         now = RunningBoot(
             at=self._host.moment(),
@@ -70,7 +70,7 @@ class Historian:
         )
         updated = remember(history, trial, now)
         if updated != history:
-            store.save(self._host, HISTORY, updated)
+            HISTORY.save(self._host, updated)
 
     def _restore(self, history: History) -> History:
         """Merge the files that an older release could not read into the history, and save it."""
@@ -78,6 +78,6 @@ class Historian:
             older = records.load_file(file, tuple[PastBoot, ...], file.name)
             if isinstance(older, tuple):
                 history = merged(older, history)
-                store.save(self._host, HISTORY, history)
+                HISTORY.save(self._host, history)
                 file.unlink()
         return history

@@ -32,7 +32,6 @@ from trialboot.features.load_test.rules.result import (
     RefusedProgram,
 )
 from trialboot.host.door import Host
-from trialboot.writers import store
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,7 +50,7 @@ def keep(host: Host, *, seconds: float, ask: Kernels = THIS_KERNEL) -> Manifest:
     Call this on a boot whose verdict is sound. Raises `HostError` and `StoreError`.
     """
     running, loaded = read_running(host), tuple(ask.loaded())
-    before = store.load(host, MANIFEST, Manifest)
+    before = MANIFEST.load(host)
     known = before.objects if isinstance(before, Manifest) else ()
     there, left_out = read_objects(host)
     found = list(_find(host, there, known, loaded))
@@ -82,7 +81,7 @@ def keep(host: Host, *, seconds: float, ask: Kernels = THIS_KERNEL) -> Manifest:
         seen=seen.hexdigest(), objects=kept, probes=ask.probe(host),
         left_out=(*left_out, *(f"{count} {why}" for why, count in reasons.items() if count)),
     )  # fmt: skip
-    store.save(host, MANIFEST, manifest)
+    MANIFEST.save(host, manifest)
     object_store.forget_others(host, {one.digest for one in kept})
     return manifest
 

@@ -34,11 +34,12 @@ from trialboot.features.load_test.rules.result import (
 from trialboot.host import confined
 from trialboot.host.door import Host
 from trialboot.host.files import errors_as
+from trialboot.host.records import Record
 from trialboot.readers import kernel
 from trialboot.writers import store
 
 MANIFEST: Final = object_store.MANIFEST
-RESULT: Final = f"{store.RUN}/load-test.json"
+RESULT: Final = Record(f"{store.RUN}/load-test.json", LoadTest, mode=0o644)
 
 Result: TypeAlias = Accepted | RefusedProgram | Unknown
 Load: TypeAlias = Callable[[bytes, str, frozenset[str]], Result]
@@ -95,7 +96,7 @@ def run(host: Host, *, seconds: float, ask: Kernels = THIS_KERNEL) -> LoadTest:
     """Load the kept objects into this kernel, for at most `seconds`. Raises `HostError`."""
     began = host.monotonic()
     boot, running = host.boot_id(), read_running(host)
-    manifest = store.load(host, MANIFEST, Manifest)
+    manifest = MANIFEST.load(host)
     if not isinstance(manifest, Manifest):
         return LoadTest(boot=boot, release=running.release, not_needed=why_none_kept(manifest))
     if is_tried_on(manifest, running):
@@ -117,7 +118,7 @@ def run(host: Host, *, seconds: float, ask: Kernels = THIS_KERNEL) -> LoadTest:
 
 def judge(host: Host) -> Check:
     """Return the check of this boot, from what is kept and the result of its load test."""
-    manifest, test = store.load(host, MANIFEST, Manifest), store.load(host, RESULT, LoadTest)
+    manifest, test = MANIFEST.load(host), RESULT.load(host)
     return load_check(manifest, test, host.boot_id())
 
 

@@ -8,12 +8,14 @@ from typing import Final
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import Unknown
 from trialboot.core.places import STATE
+from trialboot.features.load_test.rules.result import Manifest
 from trialboot.host.door import Host
 from trialboot.host.files import errors_as, write_durably
+from trialboot.host.records import Record
 
 FOLDER: Final = f"{STATE}/objects"
-MANIFEST: Final = f"{STATE}/objects.json"
-"""A `Manifest`: the kept objects, and their results on the kernel that they were tried on."""
+MANIFEST: Final = Record(f"{STATE}/objects.json", Manifest)
+"""The kept objects, and their results on the kernel that they were tried on."""
 
 
 def keep(host: Host, content: bytes) -> str:

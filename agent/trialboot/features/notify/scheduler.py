@@ -14,6 +14,7 @@ from trialboot.core.trial.values import Decision
 from trialboot.daemon.jobs import Tools
 from trialboot.features.notify import queue
 from trialboot.features.notify.rules.notification import Delivery, Known, is_open
+from trialboot.host.records import Record
 from trialboot.readers.operator_programs import read_notifiers
 from trialboot.writers import store
 
@@ -23,7 +24,7 @@ BEFORE_REBOOT: Final = 10.0
 FIRST_PAUSE, LONGEST_PAUSE = 60.0, 14400.0
 """Seconds between two attempts to deliver: at first, and at most."""
 _BACKOFF_FACTOR: Final = 4
-KNOWN: Final = f"{store.STATE}/notified.json"
+KNOWN: Final = Record(f"{store.STATE}/notified.json", Known)
 """The state at the last event, so that a decision just before a power cut is reported after it."""
 
 
@@ -34,7 +35,7 @@ class Notices:
         """`decision` is the stored one: if no older state is known, events are counted from it."""
         self._host, self._loop, self._publisher, self._jobs = tools
         self._pause = FIRST_PAUSE
-        known = store.load(self._host, KNOWN, Known)
+        known = KNOWN.load(self._host)
         # A record that is restored after a downgrade holds no new events.
         if not isinstance(known, Known) or (
             only_reports(known.trial) and decision.trial.known_good
@@ -83,7 +84,7 @@ class Notices:
             self._loop.set_timer("notify", 0)
         after = replace(after, alarmed=is_alarmed(before, after, events))
         with suppress(StoreError):  # at worst the next process queues them once more
-            store.save(self._host, KNOWN, after)
+            KNOWN.save(self._host, after)
         return after
 
     def start(self) -> None:

@@ -37,19 +37,19 @@ def rehearse(host: Host, *, as_json: bool) -> int:
         raise HostError(f"{guest.qemu} is not installed: on Debian, apt install {guest.package}")
     if why := _why_too_early(host):
         raise HostError(f"nothing was rehearsed: {why}")
-    before = store.load(host, RECORD, Rehearsal)
+    before = RECORD.load(host)
     took = before.seconds if isinstance(before, Rehearsal) else 0
     usual = f"the last one took {minutes(took)}" if took else "without KVM it takes minutes"
     with progress_line() as show:
         text = f"rehearsing in a small virtual machine; {usual}"
         result = systemd.run_unit(host, _UNIT, _LIMIT, lambda at: show(minutes(at), text))
-    trouble = store.load(host, store.trouble_of("rehearse"), store.Trouble)
+    trouble = store.trouble_of("rehearse").load(host)
     if result != "success":
         why = trouble.why if isinstance(trouble, store.Trouble) else result
         raise HostError(f"nothing was rehearsed: {why}")
     with suppress(HostError):  # the daemon may not be running
         call_daemon(host, "Look")
-    found = store.load(host, RECORD, Rehearsal)
+    found = RECORD.load(host)
     if not isinstance(found, Rehearsal) or found == before:
         nothing = "the next boot starts the kernel that runs; there is nothing to rehearse"
         screen = [Headline(Tone.GOOD, "NO CHANGE", nothing)]

@@ -22,10 +22,11 @@ from trialboot.features.rehearsal.rules.result import (
 )
 from trialboot.host.door import Host
 from trialboot.host.installed import find_program
+from trialboot.host.records import Record
 from trialboot.writers import store
 
-RECORD: Final = f"{store.STATE}/rehearsal.json"
-"""The result of the last rehearsal: a `Rehearsal`."""
+RECORD: Final = Record(f"{store.STATE}/rehearsal.json", Rehearsal, mode=0o644)
+"""The result of the last rehearsal."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,7 +56,7 @@ def read_rehearsed(
     if wanted == runs:
         return Rehearsed(rows)
     known = read_rehearsal(host, wanted)
-    manifest = store.load(host, object_store.MANIFEST, Manifest)
+    manifest = object_store.MANIFEST.load(host)
     programs = manifest.seen if isinstance(manifest, Manifest) else ""
     due = can_rehearse(host) and is_due(known, programs, host.moment())
     if known is None:
@@ -70,7 +71,7 @@ def read_rehearsed(
 
 def read_rehearsal(host: Host, wanted: Fingerprint) -> Rehearsal | None:
     """Return what a rehearsal of this boot set has shown; None without one."""
-    found = store.load(host, RECORD, Rehearsal)
+    found = RECORD.load(host)
     return found if isinstance(found, Rehearsal) and found.fingerprint == wanted else None
 
 

@@ -6,9 +6,9 @@ from trialboot.core.errors import HostError
 from trialboot.features.rehearsal.rules.guest import FOLDER, Guest, qemu_command
 from trialboot.host import systemd
 from trialboot.host.door import Host
-from trialboot.writers import store
+from trialboot.host.records import Record
 
-_GUEST: Final = f"{FOLDER}/guest.json"
+_GUEST: Final = Record(f"{FOLDER}/guest.json", Guest)
 """The `Guest` that the service runs."""
 _UNIT: Final = "trialboot-guest.service"
 _GRACE: Final = 30.0
@@ -17,7 +17,7 @@ _MAX_OUTPUT_BYTES: Final = 4096
 
 def work(host: Host) -> None:
     """Run the guest that is stored. Raises `HostError` if QEMU does not start."""
-    guest = store.load(host, _GUEST, Guest)
+    guest = _GUEST.load(host)
     if not isinstance(guest, Guest):
         raise HostError(guest.why if guest else "there is no machine to run")
     ran = host.run_check(
@@ -34,7 +34,7 @@ def run_guest(host: Host, guest: Guest) -> None:
     Its output is in its folder. A guest that was killed or did not start leaves no output. Raises
     `StoreError`, and `HostError` if systemd refuses.
     """
-    store.save(host, _GUEST, guest)
+    _GUEST.save(host, guest)
     if systemd.is_systemd_here(host):
         systemd.run_unit(host, _UNIT, guest.seconds + _GRACE)
     else:

@@ -23,7 +23,6 @@ from trialboot.host.installed import find_program
 from trialboot.host.mounts import mount_of, udev_words
 from trialboot.host.raid import members_below
 from trialboot.loaders.menu_files import read_menu
-from trialboot.writers import store
 from trialboot.writers.vault.layout import remove_folder
 from trialboot.writers.vault.room import free_at
 
@@ -41,7 +40,7 @@ def rehearse(
     if isinstance(running, Choice) and running.boot_set.fingerprint == wanted.boot_set.fingerprint:
         return None
     began = host.monotonic()
-    manifest = store.load(host, object_store.MANIFEST, Manifest)
+    manifest = object_store.MANIFEST.load(host)
     kept = manifest if isinstance(manifest, Manifest) else None
     found = Rehearsal(
         fingerprint=wanted.boot_set.fingerprint,

@@ -176,7 +176,9 @@ class Machines:
 
 def _kept_files(host: Host, manifest: Manifest) -> dict[str, bytes]:
     """Return the kept objects, and their manifest as if another kernel had loaded them."""
-    files = {object_store.MANIFEST: store.as_record(replace(manifest, release="", version=""))}
+    files: dict[str, bytes] = {
+        object_store.MANIFEST: store.as_record(replace(manifest, release="", version=""))
+    }
     for kept in manifest.objects:
         content = object_store.recall(host, kept.digest)
         if isinstance(content, bytes):

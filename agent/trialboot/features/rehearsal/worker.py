@@ -23,13 +23,13 @@ def work(host: Host) -> None:
         say("the next boot changes nothing: there is nothing to rehearse")
         return
     stored = remembered(read_rehearsal(host, outlook.wanted.boot_set.fingerprint), found)
-    store.save(host, RECORD, stored, mode=0o644)
+    RECORD.save(host, stored)
     say(sentence_of(stored))
 
 
 def _outlook(host: Host) -> Outlook:
     """Return this boot's stored outlook; without one, read it now. Raises `HostError`."""
-    outlook = store.load(host, store.OUTLOOK, Outlook)
+    outlook = store.OUTLOOK.load(host)
     if isinstance(outlook, Outlook) and outlook.boot == host.boot_id():
         return outlook
     return read_outlook_now(host, store.read_trial(host))

@@ -25,6 +25,7 @@ from trialboot.features.fleet.rules.messages import parse_board
 from trialboot.features.fleet.stored_state import read_answer, read_reservation
 from trialboot.host.door import Host
 from trialboot.writers import store
+from trialboot.writers.contracts import CONTRACTS
 from trialboot.writers.store import REBOOT_INTENT
 
 GPU = "nvidia.com/gpu"
@@ -98,9 +99,9 @@ def test_soak_begins_when_the_cordon_is_lifted(soaking: Node) -> None:
 def test_lost_gpu_holds_the_soak_although_the_contract_has_forgotten_it(soaking: Node) -> None:
     contract = Contract(format=1, learned_at=CLAIM.at, boot="", kernel="", **NO_NETWORK)
     with_gpu = replace(contract, resources=(Resource(name=GPU, amount=1),))
-    store.save(soaking.at(0), store.CONTRACTS, (with_gpu,))
+    store.save(soaking.at(0), CONTRACTS, (with_gpu,))
     soaking.poll(0)
-    store.save(soaking.at(0), store.CONTRACTS, (contract,))
+    store.save(soaking.at(0), CONTRACTS, (contract,))
     assert why_unconfirmed(soaking.poll(30)) == f"0 of {GPU} are allocatable, 1 before"
     write(soaking.root, "/etc/trialboot/contract.toml", f'ignore = ["resource: {GPU}"]\n')
     assert why_unconfirmed(soaking.poll(31)) is None

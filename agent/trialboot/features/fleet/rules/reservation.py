@@ -82,9 +82,9 @@ def renewed(
     return replace(before or _empty(trial, candidate), at=now, is_held=True)
 
 
-def released(before: Reservation | None) -> Reservation | None:
+def released(before: Reservation) -> Reservation:
     """Return a reservation that has expired or was refused: a reboot without it is not missed."""
-    return before and replace(before, is_held=False)
+    return replace(before, is_held=False)
 
 
 def without_answer(

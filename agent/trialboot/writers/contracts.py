@@ -1,0 +1,11 @@
+"""Declares the record of contracts. It is not in `store`, because the daemon never loads it."""
+
+from typing import Final
+
+from trialboot.core.places import STATE
+from trialboot.core.verify.contract import Contract
+from trialboot.host.records import Record
+
+CONTRACTS: Final = Record(f"{STATE}/contracts.json", tuple[Contract, ...])
+"""The learned contracts, newest first."""
+CONTRACTS_KEPT: Final = 3
