@@ -19,7 +19,7 @@ from tests.fakes.kube_answers import Asked, Refused, Success
 from tests.fakes.pki import PKI
 from tests.fleet.cluster import Cluster, Rebooter, Story, make_keys
 from tests.system import kubeserver
-from tests.unit.cluster.test_node import NOTICE, TRIAL
+from tests.unit.cluster.desired_states import NOTICE, TRIAL
 from trialboot.host.door import Host
 from trialboot.writers import store
 

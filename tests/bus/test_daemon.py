@@ -34,6 +34,7 @@ from tests.bus.conftest import (
     record,
     wait_for,
 )
+from tests.bus.trial_steps import EARNED, note, on_trial, todo
 from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.nextboot.change import Change
@@ -58,26 +59,14 @@ from trialboot.writers import store
 
 pytestmark = pytest.mark.bus
 
-EARNED = Trial(known_good=GOOD.boot_set, pinned=True)
 MARK = Condemned(
     fingerprint=NEW.boot_set.fingerprint, release=NEW.boot_set.release, why="worse", at=AT
 )
 RECOVERED = replace(EARNED, phase=Phase.RECOVERED, candidate=NEW, condemned=(MARK,))
 
 
-def todo(call: dict[str, Any]) -> list[str]:
-    """Name the actions that were on disk when a call was made."""
-    return [action["is"] for action in call["decision"]["todo"]]
-
-
 def phase(call: dict[str, Any]) -> str:
     return str(call["decision"]["trial"]["phase"])
-
-
-def on_trial(machine: Machine, outcome: Outcome) -> None:
-    """Have the candidate of an armed trial run now, and be judged."""
-    machine.remembers(Decision(trial=replace(EARNED, phase=Phase.ARMED, candidate=NEW)))
-    machine.script(snapshot=[outlook(NEW, NEW)], verify=[judgement(outcome, "eBPF is missing")])
 
 
 # --- life ---------------------------------------------------------------------------------------
@@ -181,18 +170,6 @@ def test_the_boot_took_from_power_on_to_its_first_verdict(machine: Machine) -> N
     wait_for("another verdict", lambda: len(machine.starts(VERIFY)) == 2)
     machine.rests()
     assert machine.state()["boot_duration_seconds"] == duration
-
-
-def note(machine: Machine, at: int, event: str, *plan: str) -> None:
-    """Leave a note as the hooks do, and wait until the daemon has taken it."""
-    file = f"/var/lib/trialboot/spool/{at:013}-{at}-{event}.ev"
-    packages = "".join(f"pkg={line}\n" for line in plan)
-    chain = f"chain=900:sh {APT}:apt-get"
-    machine.write(
-        file, f"event={event}\nup={at}.00\nboot={BOOT}\npid={at}\n{chain}\n{packages}end\n"
-    )
-    wait_for("the note to be taken", lambda: not machine.host.exists(file))
-    machine.ask("Status")
 
 
 def apt_runs(machine: Machine, *plan: str) -> None:

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from tests.bus.conftest import AT, GOOD, NEW, OLDER, PIN, Machine, judgement, outlook, wait_for
-from tests.bus.test_daemon import EARNED, on_trial, todo
+from tests.bus.trial_steps import EARNED, on_trial, todo
 from trialboot.core.errors import HostError
 from trialboot.core.trial.may_reboot import NOT_LOOKED_AT
 from trialboot.core.trial.values import Condemned, Decision, Hold

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.bus.conftest import AT, NEW, SNAPSHOT, Machine, outlook, record, wait_for
-from tests.bus.test_daemon import EARNED
+from tests.bus.trial_steps import EARNED
 from trialboot.core.gate.board import Asked, Membership, Permission
 from trialboot.core.trial.values import Decision
 from trialboot.core.words import Answer, Phase

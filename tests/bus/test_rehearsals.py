@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.bus.conftest import GOOD, NEW, Machine, failing, outlook, wait_for
-from tests.bus.test_daemon import note
+from tests.bus.trial_steps import note
 from trialboot.features.rehearsal.scheduler import REHEARSE
 
 pytestmark = pytest.mark.bus

@@ -16,8 +16,8 @@ from tests.fakes.folder import folder_host, write
 from tests.fakes.pki import PKI
 from tests.fleet.agenda import DAY, Agenda
 from tests.fleet.looks import Looks
-from tests.unit.core.trial.test_machine import choice
-from tests.unit.core.trial.test_reboot import OUTLOOK
+from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.samples import choice
 from trialboot.cluster.api import STRATEGIC, Api
 from trialboot.config import read_config
 from trialboot.core.boot_set import Fingerprint

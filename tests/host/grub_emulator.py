@@ -17,3 +17,10 @@ def printed_by_grub(folder: Path, *options: str | Path) -> str:
         check=False,
     )
     return done.stdout.decode(errors="replace")
+
+
+PRINT = """\
+function linux { echo "+linux" "$@"; }
+function initrd { echo "+initrd" "$@"; }
+terminal_output console
+"""

@@ -13,18 +13,13 @@ from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 
 from tests.fakes.module_files import program
-from tests.host.grub_emulator import printed_by_grub
+from tests.host.grub_emulator import PRINT, printed_by_grub
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.grub import format_environment, parse_menu
 from trialboot.core.loaders.grub_script import parse_script
 from trialboot.core.loaders.menu import Menu, Resolved, next_entry
 
-PRINT = """\
-function linux { echo "+linux" "$@"; }
-function initrd { echo "+initrd" "$@"; }
-terminal_output console
-"""
 DEBIAN = """\
 if [ -s $prefix/grubenv ]; then
   set have_grubenv=true

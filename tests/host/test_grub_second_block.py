@@ -6,8 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import folder_host
-from tests.host.grub_emulator import printed_by_grub
-from tests.host.test_grub_itself import PRINT
+from tests.host.grub_emulator import PRINT, printed_by_grub
 from tests.unit.boot_hosts import FEDORA_CFG
 from trialboot.core.loaders.grub import format_environment
 from trialboot.core.loaders.menu import Menu, Resolved, next_entry

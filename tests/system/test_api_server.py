@@ -11,8 +11,8 @@ import pytest
 from tests.fakes import kubelet
 from tests.fakes.kube_cluster import BOARD_PATH, MERGE
 from tests.system.kubeserver import MANIFEST
-from tests.unit.cluster.test_node import NOTICE, PROVEN, TRIAL
-from tests.unit.features.fleet.test_board_client import entry
+from tests.unit.cluster.desired_states import NOTICE, PROVEN, TRIAL
+from tests.unit.features.fleet.board_requests import entry
 from trialboot.cluster.api import Api, ConflictError
 from trialboot.core.errors import ClusterAwayError, RefusedError
 from trialboot.features.fleet.board_client import has_policies, read_board, write_entry

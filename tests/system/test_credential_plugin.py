@@ -8,7 +8,7 @@ from pathlib import Path
 from tests.fakes import kubelet, pki
 from tests.system.nspawn import Machine
 from tests.system.packages import Installed
-from tests.unit.cluster.test_node import TRIAL
+from tests.unit.cluster.desired_states import TRIAL
 from trialboot.host.door import Host
 from trialboot.writers import store
 

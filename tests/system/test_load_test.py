@@ -13,7 +13,7 @@ from tests.system.conftest import on_each_suite
 from tests.system.nspawn import Machine
 from tests.system.ours import host_of, judge, load, start
 from tests.system.packages import Installed
-from tests.unit.report.test_state import AT, outlook
+from tests.unit.report.states import AT, outlook
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.trial.values import Trial
 from trialboot.core.verify.verdict import CheckAnswer

@@ -6,8 +6,8 @@ import pytest
 
 from tests.fakes.folder import folder_host
 from tests.system.nspawn import Machine
-from tests.unit.core.trial import test_machine as trials
-from tests.unit.core.trial.test_reboot import OUTLOOK
+from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.outlooks import OUTLOOK
 from trialboot.core.gate.board import Asked, Membership
 from trialboot.core.trial.values import Decision
 from trialboot.core.words import Answer

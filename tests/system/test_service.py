@@ -11,6 +11,7 @@ from tests.system import roots, toys
 from tests.system.conftest import OLDER, PACKAGE
 from tests.system.nspawn import Machine
 from tests.system.packages import SPOOL, Installed, apt
+from tests.system.service_checks import nothing_failed, runs
 from trialboot import __version__
 
 STATUS = ("trialboot", "status", "--json")
@@ -22,22 +23,6 @@ def machine(fresh: Installed, tmp_path: Path) -> Iterator[Machine]:
     """A running machine in which our package is still to be installed."""
     with Machine(fresh.place, tmp_path) as booted:
         yield booted
-
-
-def nothing_failed(machine: Machine) -> None:
-    failed = machine.run(("systemctl", "list-units", "--failed", "--no-legend", "trialboot*"))
-    assert failed == "", machine.run(("journalctl", "--no-pager", "--unit=trialboot*"))
-
-
-def runs(machine: Machine, command: str = "trialboot") -> None:
-    """Make sure that the daemon is up, has a state, and that nothing of ours has failed."""
-    machine.wait_for(("systemctl", "is-active", "trialbootd.service"), "active")
-    machine.wait_for((command, "status", "--json"), '"phase"')
-    # The daemon's first snapshot, and what else it does at once.
-    machine.wait_for(("ls", "/var/lib/trialboot"), "snapshot.json")
-    state = json.loads(machine.run((command, "status", "--json")))
-    assert (state["mode"], state["phase"]) == ("observe", "steady")
-    nothing_failed(machine)
 
 
 @pytest.mark.parametrize("fresh", roots.EACH, indirect=True)

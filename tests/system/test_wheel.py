@@ -8,18 +8,11 @@ from pathlib import Path
 import pytest
 
 from tests.system import roots, toys
+from tests.system.armed_grub import CFG, KNOWN_GOOD, arm, boots_as_ever, environment, furnish
 from tests.system.conftest import PACKAGE
 from tests.system.nspawn import Machine
 from tests.system.packages import STARTED_BY_BOOT, Installed, apt, units
-from tests.system.test_maintainer_scripts import (
-    CFG,
-    KNOWN_GOOD,
-    arm,
-    boots_as_ever,
-    environment,
-    furnish,
-)
-from tests.system.test_service import nothing_failed, runs
+from tests.system.service_checks import nothing_failed, runs
 from tests.vm import command
 from tests.vm.node import REPOSITORY
 

@@ -7,8 +7,7 @@ from pathlib import Path
 from tests.vm import matrix
 from tests.vm.faults import FAULTS
 from tests.vm.hosts import HOSTS, LAYOUTS
-from tests.vm.matrix import Seen, kernel_starts
-from tests.vm.test_matrix import CELLS
+from tests.vm.matrix import CELLS, Seen, kernel_starts
 
 _SERIAL = """\
 Loading Linux 7.2 ...

@@ -22,7 +22,7 @@ from hypothesis import strategies as st
 
 from tests.fakes.folder import folder_host
 from tests.unit.released import samples
-from tests.unit.report.test_state import WISH, trial
+from tests.unit.report.states import WISH, trial
 from trialboot.cli.terminal import log, print_json, print_lines, print_screen
 from trialboot.cluster.node import decide_condition, event_body
 from trialboot.core.language import Word

@@ -14,8 +14,8 @@ from pathlib import Path
 from types import MappingProxyType
 
 from tests.vm import atrest, loaderfiles, stories
-from tests.vm.faults import WORDS, Fault
-from tests.vm.hosts import HOSTS, Host
+from tests.vm.faults import FAULTS, WORDS, Fault
+from tests.vm.hosts import BASE, HOSTS, Host
 from tests.vm.image import Image
 from tests.vm.node import KNOWN_GOOD, REPOSITORY, Node, Say, steady_disk
 from tests.vm.stories import armed_disk, nic_disk
@@ -202,3 +202,20 @@ def write_table() -> Path:
 
 if __name__ == "__main__":
     print(write_table().read_text())
+
+
+EVERYWHERE = ("nothing", "panic-early", "vmlinuz-missing")
+"""The faults of the hosts other than the base host, which has all but what it is not made for."""
+UNPROTECTED = "unprotected"
+MORE = {"separate-boot": ("boot-full-at-arming",)}
+
+
+def _faults_of(host: Host) -> tuple[str, ...]:
+    if host is BASE:
+        return tuple(name for name in FAULTS if name != UNPROTECTED)
+    if host.level == "none":
+        return (UNPROTECTED,)
+    return (*EVERYWHERE, *MORE.get(host.name, ()))
+
+
+CELLS = [Cell(host, FAULTS[name]) for host in HOSTS.values() for name in _faults_of(host)]

@@ -10,29 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.vm.faults import FAULTS
-from tests.vm.hosts import BASE, HOSTS, Host
 from tests.vm.image import Image
-from tests.vm.matrix import Cell
+from tests.vm.matrix import CELLS, Cell
 from tests.vm.node import Say
 
 pytestmark = [pytest.mark.vm, pytest.mark.long]
-
-EVERYWHERE = ("nothing", "panic-early", "vmlinuz-missing")
-"""The faults of the hosts other than the base host, which has all but what it is not made for."""
-UNPROTECTED = "unprotected"
-MORE = {"separate-boot": ("boot-full-at-arming",)}
-
-
-def _faults_of(host: Host) -> tuple[str, ...]:
-    if host is BASE:
-        return tuple(name for name in FAULTS if name != UNPROTECTED)
-    if host.level == "none":
-        return (UNPROTECTED,)
-    return (*EVERYWHERE, *MORE.get(host.name, ()))
-
-
-CELLS = [Cell(host, FAULTS[name]) for host in HOSTS.values() for name in _faults_of(host)]
 
 
 @pytest.mark.parametrize("cell", CELLS, ids=lambda cell: f"{cell.host.name}-{cell.fault.name}")

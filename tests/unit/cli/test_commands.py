@@ -16,16 +16,7 @@ from tests.host.conftest import run_inside
 from tests.unit.boot_hosts import controlled_fedora, controlled_systemd_boot
 from tests.unit.cli.shell import BUS, Shell
 from tests.unit.core.verify.samples import contract
-from tests.unit.report.test_state import (
-    NEW,
-    PROVEN,
-    REFUSED,
-    condemned,
-    outlook,
-    state,
-    told,
-    trial,
-)
+from tests.unit.report.states import NEW, PROVEN, REFUSED, condemned, outlook, state, told, trial
 from tests.unit.workers.debian_host import NEW as NEW_RELEASE
 from tests.unit.workers.debian_host import OLD as OLD_RELEASE
 from tests.unit.workers.debian_host import debian

@@ -8,7 +8,7 @@ import pytest
 
 from tests.unit.boot_hosts import protected
 from tests.unit.cli.shell import Shell
-from tests.unit.report.test_state import GOOD, PROVEN, outlook, state, trial
+from tests.unit.report.states import GOOD, PROVEN, outlook, state, trial
 from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.trial.values import Drill, Failure, Moment, Trial

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.cli.shell import Shell
-from tests.unit.report.test_state import NEW, state, trial
+from tests.unit.report.states import NEW, state, trial
 from trialboot.core.errors import HostError
 from trialboot.core.words import Phase
 

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from tests.unit.cli.shell import Shell
-from tests.unit.report.test_state import NEW, state, trial
+from tests.unit.report.states import NEW, state, trial
 from trialboot.cli.may_reboot import PAUSE, RESERVE_PATIENCE
 from trialboot.core.errors import HostError
 from trialboot.core.gate.board import Asked, Permission

@@ -7,9 +7,10 @@ from typing import Any
 import pytest
 
 from tests.fakes.folder import folder_host
+from tests.unit.cli.package_run import PACKAGE_RUN, seen
 from tests.unit.cli.shell import Shell
-from tests.unit.report.test_state import NEW as CANDIDATE
-from tests.unit.report.test_state import WHOSE, WISH, outlook, state, trial
+from tests.unit.report.states import NEW as CANDIDATE
+from tests.unit.report.states import WHOSE, WISH, outlook, state, trial
 from trialboot.cli import commands
 from trialboot.cli.refresh import PATIENCE
 from trialboot.core.errors import HostError
@@ -21,7 +22,6 @@ from trialboot.report import state_file
 from trialboot.writers.store import Delivered
 
 CHANGE = Change(area=Area.KERNEL, subject="release", before="6.1", after="6.2")
-PACKAGE_RUN = "a package run is under way (apt)"
 
 
 def ask(shell: Shell, *becomes: dict[str, Any]) -> tuple[int, float]:
@@ -32,10 +32,6 @@ def ask(shell: Shell, *becomes: dict[str, Any]) -> tuple[int, float]:
     shell.knows(becomes[0])
     shell.becomes = [*becomes[1:]]
     return shell.run("next", "--exit-code"), shell.clock.seconds
-
-
-def seen(*changes: Change, outdated: str = "") -> dict[str, Any]:
-    return state(trial(Phase.STEADY), outlook=outlook(changes=changes), outdated=outdated)
 
 
 def test_the_latest_change_is_waited_for(shell: Shell) -> None:

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from tests.unit.cli.shell import Shell
-from tests.unit.core.trial.test_machine import GOOD, NEW, OTHER, SOUND, UNSURE
-from tests.unit.report.test_state import state, trial
+from tests.unit.core.trial.samples import GOOD, NEW, OTHER, SOUND, UNSURE
+from tests.unit.report.states import state, trial
 from trialboot.cli.arguments import end as parse_end
 from trialboot.cli.requests import end_of
 from trialboot.core.errors import HostError

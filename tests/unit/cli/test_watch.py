@@ -6,7 +6,7 @@ from io import StringIO
 import pytest
 
 from tests.unit.cli.shell import Shell
-from tests.unit.report.test_state import NEW, PROVEN, state, trial
+from tests.unit.report.states import NEW, PROVEN, state, trial
 from tests.unit.screens.reader import Terminal
 from trialboot.cli import commands
 from trialboot.cli.terminal import progress_line

@@ -3,7 +3,6 @@
 import json
 from collections.abc import Iterator
 from dataclasses import replace
-from typing import Any
 
 import pytest
 
@@ -11,6 +10,7 @@ from tests.fakes import kubelet
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.kube_answers import Refused
 from tests.fakes.pki import PKI
+from tests.unit.cluster.desired_states import AT, NOTICE, OURS, PROVEN, TRIAL, condition_of
 from trialboot.cluster.api import Api, Body
 from trialboot.cluster.cordon import OWNERSHIP
 from trialboot.cluster.node import (
@@ -21,24 +21,12 @@ from trialboot.cluster.node import (
     node_name,
 )
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
-from trialboot.core.trial.node import DesiredState, Notice, following
+from trialboot.core.trial.node import DesiredState, following
 from trialboot.host.door import Host
 
 pytestmark = pytest.mark.usefixtures("compared")
 
-AT = "2026-11-22T12:00:00Z"
-TRIAL = DesiredState(
-    cordoned=True,
-    reason="TrialRunning",
-    message="The boot of today is on trial.",
-    condition="Unknown",
-    boot="6f1c",
-    at=AT,
-)
-PROVEN = replace(TRIAL, cordoned=False, reason="BootProven", condition="True", message="All well.")
-NOTICE = Notice(key="1f3a-condemned", kind="Warning", reason="Condemned", message="m", at=AT)
 NOBODY: frozenset[str] = frozenset()
-OURS = json.dumps({"by": "trialboot", "boot": "6f1c", "at": AT, "reason": "TrialRunning"})
 
 
 def _send(
@@ -51,11 +39,6 @@ def _node(server: ApiServer) -> tuple[bool, str | None]:
     node = server.nodes["node-a"]
     ownership = node["metadata"].get("annotations", {}).get(OWNERSHIP)
     return node["spec"].get("unschedulable", False), ownership
-
-
-def condition_of(server: ApiServer) -> Any:
-    conditions = server.nodes["node-a"]["status"]["conditions"]
-    return next(one for one in conditions if one["type"] == CONDITION)
 
 
 # Who we are

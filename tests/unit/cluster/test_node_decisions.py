@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.cluster.test_node import AT, OURS, PROVEN, TRIAL
+from tests.unit.cluster.desired_states import AT, OURS, PROVEN, TRIAL
 from trialboot.cluster.cordon import OWNERSHIP, decide_cordon
 from trialboot.cluster.node import CONDITION, decide_condition, event_name
 from trialboot.core.trial.node import DesiredState

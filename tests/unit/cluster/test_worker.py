@@ -9,7 +9,7 @@ from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import write
 from tests.fakes.kube_answers import Refused, failure
 from tests.fakes.kube_cluster import Pods
-from tests.unit.cluster.test_node import NOTICE, PROVEN, TRIAL
+from tests.unit.cluster.desired_states import NOTICE, PROVEN, TRIAL
 from trialboot.cluster.cordon import OWNERSHIP
 from trialboot.core.errors import ClusterAwayError, ClusterError, RefusedError
 from trialboot.core.facts import ApiServer as Met

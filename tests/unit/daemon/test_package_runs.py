@@ -8,7 +8,7 @@ import pytest
 
 from tests.fakes.folder import folder_host, write
 from tests.fakes.locks import held
-from tests.unit.report.test_state import outlook
+from tests.unit.report.states import outlook
 from trialboot.core.errors import StoreError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.packages.change import PackageChange

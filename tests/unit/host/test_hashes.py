@@ -2,26 +2,18 @@
 
 import hashlib
 import json
-import os
 import time
 from pathlib import Path
 
 import pytest
 
+from tests.unit.host.file_trees import make_tree
 from trialboot.host.hashes import Links, file_sha256, read_tree
 from trialboot.host.trees import link_tree, paths_of
 
 
 def sha(text: str) -> str:
     return hashlib.sha256(text.encode()).hexdigest()
-
-
-def make_tree(root: Path) -> None:
-    (root / "b/c").mkdir(parents=True)
-    (root / "b/c/one.ko.xz").write_text("1", encoding="utf-8")
-    (root / "a").write_text("2", encoding="utf-8")
-    (root / "z").symlink_to("b")
-    os.mkfifo(root / "pipe")
 
 
 def test_a_tree_is_its_files_and_links(tmp_path: Path) -> None:

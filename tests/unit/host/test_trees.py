@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.host.test_hashes import make_tree
+from tests.unit.host.file_trees import make_tree
 from trialboot.host.hashes import file_sha256, read_tree
 from trialboot.host.trees import link_file, link_tree, remove_tree
 

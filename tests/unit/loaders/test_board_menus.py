@@ -4,8 +4,8 @@ import pytest
 
 from tests.fakes.kernel_images import gzip_image
 from tests.unit.answers import known
-from tests.unit.core.loaders.test_config_txt import PI4, UBUNTU
-from tests.unit.nextboot.test_snapshot import look, set_of
+from tests.unit.core.loaders.raspberry_pi import PI4, UBUNTU
+from tests.unit.nextboot.snapshots import look, set_of
 from tests.unit.workers.debian_host import NEW, OLD, debian
 from trialboot.core.architecture import ARCHITECTURES
 from trialboot.core.facts import Unknown

@@ -7,9 +7,10 @@ from contextlib import suppress
 
 import pytest
 
-from tests.unit.answers import known, why_not
+from tests.unit.answers import why_not
 from tests.unit.loaders.asked import against, protection_of
-from tests.unit.loaders.efi_host import ESP, MOUNTS, arm, boot_next_node
+from tests.unit.loaders.boot_next_host import FOLDER, OURS, block, grub_takes
+from tests.unit.loaders.efi_host import MOUNTS, arm, boot_next_node
 from tests.unit.loaders.host_folder import (
     OLD,
     SIMPLE,
@@ -21,13 +22,11 @@ from tests.unit.loaders.host_folder import (
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.loaders.efi import (
-    TRIAL_ENTRY,
     LoadOption,
     format_number,
     format_option,
     format_order,
 )
-from trialboot.core.loaders.grub import format_environment, parse_environment
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.core.trial.actions import PIN_ACTIONS, ForgetOnce, Secure
 from trialboot.core.trial.events import Judgement
@@ -43,25 +42,11 @@ from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
 from trialboot.readers.efi import read_boot_next
 from trialboot.workers import pin
 
-OURS = LoadOption(description=TRIAL_ENTRY, partition=ESP, file="/EFI/trialboot/shimx64.efi")
-FOLDER = "boot/efi/EFI/trialboot"
-
 
 def armed(root):
     """Make the old kernel the known-good, and boot the newest one once."""
     node, firmware = boot_next_node(root)
     return node, firmware, arm(node)
-
-
-def block(node):
-    return parse_environment((node.root / FOLDER / "trial.env").read_bytes())
-
-
-def grub_takes(node):
-    """Do what 09_trialboot does: clear the entry."""
-    file = node.root / FOLDER / "trial.env"
-    values = known(parse_environment(file.read_bytes()))
-    file.write_bytes(format_environment({**values, "trialboot_once": ""}))
 
 
 def test_a_candidate_is_booted_once_by_a_second_copy_of_grub(tmp_path):

@@ -3,13 +3,12 @@
 import pytest
 
 from tests.unit.loaders.asked import against, protection_of
-from tests.unit.loaders.efi_host import DEBIAN, MOUNTS, UDEV, arm, uefi_node
+from tests.unit.loaders.boot_next_host import OURS, SECOND, block, mirrored
+from tests.unit.loaders.efi_host import DEBIAN, arm, uefi_node
 from tests.unit.loaders.host_folder import OLD, SIMPLE, reached
-from tests.unit.loaders.test_boot_next import OURS, block
 from trialboot.core.errors import LoaderError
 from trialboot.core.loaders.efi import (
     LoadOption,
-    Partition,
     format_number,
     format_option,
     format_order,
@@ -20,27 +19,9 @@ from trialboot.loaders.one_shots.boot_next import BootNext
 from trialboot.loaders.one_shots.carriers import carrier_for
 from trialboot.loaders.one_shots.raid_member import RaidMember
 
-SECOND = Partition(
-    number=1, start=2048, size=262144, signature=bytes([9, *range(1, 16)]), is_gpt=True
-)
-DEBIAN_ON_SECOND = LoadOption(description="debian", partition=SECOND, file=DEBIAN.file)
 ON_SECOND = LoadOption(
     description=OURS.description, partition=SECOND, file="/EFI/trialboot/shimx64.efi"
 )
-
-
-def mirrored(root):
-    """A UEFI host whose ESP is md1: the first partitions of sda and sdb, with metadata 1.0.
-
-    BootOrder has an entry for each disk.
-    """
-    node, firmware = uefi_node(root)
-    firmware.put("Boot0002", format_option(DEBIAN_ON_SECOND))
-    mounts = MOUNTS.replace("8:1 / /boot/efi rw - vfat /dev/sda1", "9:1 / /boot/efi rw - vfat md1")
-    node.write("/proc/self/mountinfo", mounts)
-    node.partition("sdb1", "8:17", UDEV.replace("UUID=03020100", "UUID=03020109"))
-    node.array("md1", "9:1", "1.0", ("sda1", "sdb1"))
-    return node, firmware
 
 
 def armed(root):

@@ -2,30 +2,11 @@
 
 import pytest
 
-from tests.unit.loaders.efi_host import boot_next_node, uefi_node
+from tests.unit.loaders.carriers import MAKERS
 from tests.unit.loaders.host_folder import OLD, SIMPLE, every_cut, pinned, reached
 from tests.unit.loaders.machines import tree
-from tests.unit.loaders.test_esp_on_raid import mirrored
-from tests.unit.loaders.test_kexec import allowed
-from tests.unit.loaders.test_own_block import raid_node as with_plain_partition
-from tests.unit.loaders.test_raid_member import raid_node as with_members
 from trialboot.core.loaders.menu import KNOWN_GOOD
 from trialboot.writers.vault import boot_sets
-
-
-def boot_next(root):
-    return boot_next_node(root)[0]
-
-
-def block_on_esp(root):
-    return uefi_node(root)[0]
-
-
-def boot_next_on_raid(root):
-    return mirrored(root)[0]
-
-
-MAKERS = (boot_next, boot_next_on_raid, block_on_esp, with_plain_partition, with_members, allowed)
 
 
 def give_back(node, grub):

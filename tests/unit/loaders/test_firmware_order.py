@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.loaders.boot_next_host import mirrored
 from tests.unit.loaders.efi_host import DEBIAN, ESP, MOUNTS, NETWORK, Firmware, uefi_node
 from tests.unit.loaders.host_folder import make_node
-from tests.unit.loaders.test_esp_on_raid import mirrored
 from trialboot.core.loaders.boot_path import BootOrder
 from trialboot.core.loaders.efi import LoadOption, format_number, format_option, format_order
 from trialboot.loaders.firmware_order import read_boot_order

@@ -4,27 +4,17 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.boot_hosts import FEDORA_NEW, FEDORA_OLD, MACHINE, controlled_fedora
+from tests.unit.boot_hosts import FEDORA_NEW, controlled_fedora
 from tests.unit.loaders.asked import against, protection_of
+from tests.unit.loaders.bls_host import NEW, OLD, environment, install
 from tests.unit.loaders.machines import of_fedora
 from trialboot.core.errors import LoaderError
 from trialboot.core.loaders.blscfg import pairs_of
-from trialboot.core.loaders.grub import parse_environment
 from trialboot.core.loaders.menu import KNOWN_GOOD, wanted_entry
 from trialboot.core.words import Level
 from trialboot.loaders.grub_bls import GrubBls
 
-OLD = f"{MACHINE}-{FEDORA_OLD}"
-NEW = f"{MACHINE}-{FEDORA_NEW}"
 ENTRY = "boot/loader/entries/trialboot-known-good.conf"
-
-
-def install(host):
-    return of_fedora(host).install()
-
-
-def environment(host, path="boot/grub2/grubenv"):
-    return parse_environment((host.root / path).read_bytes())
 
 
 def boots(host):

@@ -4,8 +4,9 @@ import pytest
 
 from tests.unit.answers import known, why_not
 from tests.unit.loaders.asked import against, protection_of
-from tests.unit.loaders.host_folder import OLD, SIMPLE, every_cut, pinned, reached
-from tests.unit.loaders.test_own_block import MOUNTS, raid_node
+from tests.unit.loaders.host_folder import OLD, SIMPLE, every_cut, reached
+from tests.unit.loaders.kexec_host import ALL_ON_RAID, BLOCK, raid_alone
+from tests.unit.loaders.own_block_host import MOUNTS
 from trialboot.config import PATH as CONFIG
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import BootId
@@ -15,25 +16,7 @@ from trialboot.core.loaders.menu import KEXEC, KNOWN_GOOD, Carrier
 from trialboot.core.words import Level
 from trialboot.loaders.one_shots.kexec import Kexec
 
-ALL_ON_RAID = MOUNTS.replace("/boot/plain", "/srv")
-ALLOWED = 'mode = "armed"\n[boot]\nby_kexec = true\n'
-BLOCK = "boot/grub/trialboot/trial.env"
 TRIAL = "0123456789abcdef"
-
-
-def allowed(root):
-    """Make a host where kexec is allowed, and nothing else carries a one-shot."""
-    node = raid_node(root, ALL_ON_RAID)
-    node.write(CONFIG, ALLOWED)
-    node.write("/proc/sys/kernel/bootloader_type", "114\n")
-    node.write("/proc/sys/kernel/kexec_load_disabled", "0\n")
-    node.write("/sys/kernel/kexec_loaded", "0\n")
-    return node
-
-
-def raid_alone(root):
-    node = allowed(root)
-    return node, pinned(node)
 
 
 def boot_once(grub):

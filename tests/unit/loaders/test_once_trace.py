@@ -2,10 +2,10 @@
 
 from tests.unit.answers import known
 from tests.unit.boot_hosts import EFIVARS, controlled_systemd_boot
+from tests.unit.loaders.boot_next_host import grub_takes
 from tests.unit.loaders.efi_host import arm, boot_next_node
 from tests.unit.loaders.host_folder import SIMPLE, reached
-from tests.unit.loaders.test_boot_next import grub_takes
-from tests.unit.loaders.test_systemd_boot import NEW_ENTRY, install
+from tests.unit.loaders.systemd_boot_host import NEW_ENTRY, install
 from trialboot.core.loaders.menu import KNOWN_GOOD, NOT_STARTED, next_entry
 from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
 from trialboot.loaders.menu_files import read_menu

@@ -6,7 +6,8 @@ import shutil
 import pytest
 
 from tests.unit.loaders.asked import against, protection_of
-from tests.unit.loaders.host_folder import OLD, SIMPLE, make_node, pinned, reached, refused_below
+from tests.unit.loaders.host_folder import OLD, SIMPLE, pinned, reached, refused_below
+from tests.unit.loaders.own_block_host import MOUNTS, PLAIN, on_raid, raid_node
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.grub import format_environment, parse_environment
@@ -20,28 +21,7 @@ from trialboot.loaders.one_shots.own_block import OwnBlock
 from trialboot.workers import pin
 from trialboot.writers.vault import parts
 
-PLAIN = "/boot/plain"
-MOUNTS = """\
-22 1 9:0 / / rw - ext4 /dev/md0 rw
-23 22 0:5 / /proc rw - proc proc rw
-24 22 8:1 / /boot/plain rw - ext2 /dev/sda1 rw
-"""
 TRIAL = "boot/plain/trialboot/trial.env"
-
-
-def raid_node(root, mounts=MOUNTS):
-    node = make_node(root)
-    node.write("/proc/self/mountinfo", mounts)
-    node.write("/proc/cmdline", "BOOT_IMAGE=/vmlinuz ro panic=10\n")
-    node.partition("sda1", "8:1", "E:ID_FS_UUID=0b7a4f6e-1111-4222-8333-944455556666\n")
-    node.array("md0", "9:0")
-    (root / "boot/plain").mkdir()
-    return node
-
-
-def on_raid(root):
-    node = raid_node(root)
-    return node, pinned(node)
 
 
 def test_a_candidate_is_booted_once(tmp_path):

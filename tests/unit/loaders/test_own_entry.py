@@ -5,7 +5,7 @@ import pytest
 from tests.unit.loaders.efi_host import arm, uefi_node
 from tests.unit.loaders.host_folder import SIMPLE
 from tests.unit.loaders.machines import MAKERS, debian, fedora, of_debian, systemd_boot
-from tests.unit.loaders.test_own_block import on_raid
+from tests.unit.loaders.own_block_host import on_raid
 from trialboot.core.errors import LoaderError
 from trialboot.loaders import own_entry
 from trialboot.loaders.known_good_file import KNOWN_GOOD_FILE

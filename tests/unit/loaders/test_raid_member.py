@@ -12,10 +12,10 @@ from tests.unit.loaders.host_folder import (
     OLD,
     SIMPLE,
     failing_once,
-    make_node,
     pinned,
     reached,
 )
+from tests.unit.loaders.raid_member_host import DISK, SERIALS, SUPERBLOCK, raid_node
 from trialboot.core.errors import LoaderError
 from trialboot.core.formats.small_fat import SIZE, SmallFat, format_small_fat, parse_small_fat
 from trialboot.core.loaders.grub import format_environment, parse_environment
@@ -23,24 +23,6 @@ from trialboot.core.loaders.menu import KNOWN_GOOD, RAID_MEMBER, Carrier, next_e
 from trialboot.core.words import Level
 from trialboot.host.raid import ArrayMember, members_below, write_boot_sectors
 from trialboot.loaders.one_shots.raid_member import raid_members
-
-SERIALS = {"sda1": "0B7A-4F6E", "sdb1": "5C1D-2E3F"}
-SUPERBLOCK = b"\xfc\x4e\x2b\xa9" + bytes(range(252))
-DISK = bytes(SIZE) + SUPERBLOCK
-
-
-def raid_node(root):
-    """A host with all on md0, whose members are a partition of each of two disks."""
-    node = make_node(root)
-    node.write("/proc/self/mountinfo", "22 1 9:0 / / rw - ext4 /dev/md0 rw\n")
-    node.write("/proc/cmdline", "BOOT_IMAGE=/vmlinuz ro panic=10\n")
-    (root / "dev").mkdir(exist_ok=True)
-    for number, (name, serial) in enumerate(SERIALS.items(), 1):
-        uuid = f"{serial.replace('-', '').lower()}-1111-2222-3333-444455556666"
-        node.partition(name, f"8:{number}", f"E:ID_FS_UUID_SUB={uuid}\n")
-        (root / "dev" / name).write_bytes(DISK)
-    node.array("md0", "9:0", members=SERIALS)
-    return node
 
 
 def on_raid(root):

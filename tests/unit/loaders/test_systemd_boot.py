@@ -17,6 +17,7 @@ from tests.unit.boot_hosts import (
 from tests.unit.loaders import asked
 from tests.unit.loaders.asked import against, protection_of
 from tests.unit.loaders.machines import of_systemd_boot
+from tests.unit.loaders.systemd_boot_host import NEW_ENTRY, install, variable
 from trialboot.core.errors import LoaderError
 from trialboot.core.loaders.kept_boot import KeptBoot
 from trialboot.core.loaders.menu import BOOT_WORD, KNOWN_GOOD, next_entry, wanted_entry
@@ -30,21 +31,7 @@ from trialboot.writers.vault import boot_sets as vault
 from trialboot.writers.vault import layout
 
 OLD_ENTRY = f"{MACHINE}-{OLD}.conf"
-NEW_ENTRY = f"{MACHINE}-{NEW}.conf"
 NOTE = "boot/trialboot/known-good.sh"
-
-
-def install(host, folder="/boot/efi"):
-    return of_systemd_boot(host, folder).install()
-
-
-def variable(host, name):
-    """Return a variable's text up to its first NUL; empty if it does not exist."""
-    path = host.root / f"{EFIVARS}/{name}-{LOADER_VENDOR}".lstrip("/")
-    if not path.exists():
-        return ""
-    assert path.read_bytes()[:4] == b"\7\0\0\0"
-    return path.read_bytes()[4:].decode("utf-16-le").partition("\0")[0]
 
 
 def boots(host):

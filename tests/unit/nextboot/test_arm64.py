@@ -6,7 +6,7 @@ import pytest
 
 from tests.fakes.kernel_images import ARM64, gzip_image
 from tests.unit.boot_hosts import image_parts
-from tests.unit.nextboot.test_snapshot import look, set_of, why
+from tests.unit.nextboot.snapshots import look, set_of, why
 from tests.unit.workers.debian_host import NEW, OLD, Debian, debian, menu_of
 from trialboot.core.loaders.menu import Menu
 from trialboot.loaders.menu_files import read_menu

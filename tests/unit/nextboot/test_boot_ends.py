@@ -6,7 +6,7 @@ import pytest
 
 from tests.fakes.folder import NOON, folder_host, write
 from tests.unit.report.shown import why
-from tests.unit.report.test_state import state
+from tests.unit.report.states import state
 from trialboot.core.facts import Keepers
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.values import Trial

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.core.loaders.test_obstacles import ENTRY, HEADER, WITH, WITHOUT
-from tests.unit.nextboot.test_snapshot import boot_after_all, look, rows, set_of, why
+from tests.unit.core.loaders.menus import ENTRY, HEADER, WITH, WITHOUT
+from tests.unit.nextboot.snapshots import boot_after_all, look, rows, set_of, why
 from tests.unit.workers.debian_host import NEW, OLD, Debian, debian
 from trialboot.core.facts import Unknown
 from trialboot.core.file_tree import Tree, tree_identity

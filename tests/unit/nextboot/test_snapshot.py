@@ -14,6 +14,19 @@ import pytest
 
 from tests.unit.core.verify.samples import contract
 from tests.unit.loaders.host_folder import UUID
+from tests.unit.nextboot.snapshots import (
+    ENTRY_OF_OLD,
+    boot_after_all,
+    boot_kept,
+    boot_known_good,
+    keep,
+    look,
+    pinned,
+    rows,
+    set_of,
+    upgrade,
+    why,
+)
 from tests.unit.workers.debian_host import (
     ARGUMENTS,
     FIRMWARE,
@@ -25,7 +38,7 @@ from tests.unit.workers.debian_host import (
     menu_of,
 )
 from trialboot.config import PATH as CONFIG
-from trialboot.core.boot_set import UNREAD, BootSet, Fingerprint
+from trialboot.core.boot_set import UNREAD, Fingerprint
 from trialboot.core.errors import HostError, LoaderError, StoreError
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.file_tree import Tree, tree_identity
@@ -37,7 +50,6 @@ from trialboot.core.protection import Protection
 from trialboot.core.trial.events import Seen
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.marks import Foretold
-from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Lack, Policy, Trial
 from trialboot.core.verify.contract import CniPromise
 from trialboot.core.verify.unlearned import Unlearned
@@ -48,15 +60,13 @@ from trialboot.loaders.one_shots.kexec import KNOWN_BY
 from trialboot.nextboot import snapshot
 from trialboot.nextboot.boot_marks import foretell
 from trialboot.nextboot.outlook import read_outlook
-from trialboot.writers import hash_cache, store
+from trialboot.writers import store
 from trialboot.writers.contracts import CONTRACTS
 from trialboot.writers.vault import boot_sets, own_files, parts
-from trialboot.writers.vault.boot_sets import Sources
 
 NOTHING: Final = "The next boot changes nothing that could be seen."
 """The folder shows neither devices nor routes, and has no configuration of its kernels."""
 TOP: Final = f"gnulinux-simple-{UUID}"
-ENTRY_OF_OLD: Final = f"gnulinux-advanced-{UUID}>gnulinux-{OLD}-advanced-{UUID}"
 
 
 @pytest.fixture
@@ -64,40 +74,10 @@ def host(tmp_path: Path) -> Debian:
     return debian(tmp_path)
 
 
-def upgrade(host: Debian) -> None:
-    """Install another kernel, which GRUB starts from now on."""
-    host.install_kernel(NEW)
-    host.menu(NEW)
-
-
-def look(host: Debian, trial: Trial | None = None) -> Outlook:
-    """Look as the worker does: with what was hashed before, and remembering what is hashed now."""
-    cache = hash_cache.load(host.host)
-    taken = snapshot.take(host.host, cache)
-    found = read_outlook(host.host, trial or Trial(), taken, cache)
-    hash_cache.save(host.host, cache)
-    return found
-
-
-def rows(outlook: Outlook) -> list[tuple[Area, str, str, str]]:
-    assert not isinstance(outlook.changes, Unknown), outlook.changes.why
-    return [(row.area, row.subject, row.before, row.after) for row in outlook.changes]
-
-
-def set_of(choice: Choice | Unknown) -> BootSet:
-    assert isinstance(choice, Choice), choice
-    return choice.boot_set
-
-
 def wanted_by(host: Debian, trial: Trial | None = None) -> Choice:
     wanted = look(host, trial).wanted
     assert isinstance(wanted, Choice), wanted
     return wanted
-
-
-def why(part: object) -> str:
-    assert isinstance(part, Unknown), part
-    return part.why
 
 
 @pytest.fixture
@@ -223,13 +203,6 @@ def test_an_entry_with_several_initrds_is_told_by_all_of_them(host: Debian) -> N
 
 
 # --- what changed before anybody looked ---------------------------------------------------------
-
-
-def boot_after_all(host: Debian) -> None:
-    """Boot in the next whole second: both /proc/stat and a tree tell no less."""
-    started = int(max(p.stat().st_ctime for p in host.root.rglob("*") if p.exists())) + 1
-    time.sleep(max(0.0, started + 1.02 - time.time()))
-    host.boots(OLD, started=started)
 
 
 @pytest.mark.parametrize(
@@ -478,38 +451,7 @@ def test_without_a_change_there_is_nothing_that_could_not_be_tried(host: Debian)
 # --- the known-good -----------------------------------------------------------------------------
 
 
-def pinned(host: Debian, modules: str = "") -> tuple[BootSet, Trial]:
-    """Keep what runs, and boot what was kept."""
-    good = set_of(look(host).running)
-    keep(host, good, modules=modules)
-    return good, Trial(known_good=good, pinned=True)
-
-
-def keep(host: Debian, boot_set: BootSet, release: str = OLD, modules: str = "") -> None:
-    """Keep a boot set from the files that a kernel's packages have installed."""
-    sources = Sources(
-        kernel=f"/boot/vmlinuz-{release}",
-        initrds=(f"/boot/initrd.img-{release}",),
-        firmware="/lib/firmware",
-        modules=modules,
-    )
-    boot_sets.keep(host.host, boot_set, sources)
-
-
 NO_ENTRY: Final = "the boot menu has no entry for the known-good any more"
-
-
-def boot_kept(host: Debian, more: str = "", modules: str = "") -> tuple[BootSet, Trial]:
-    """Keep what runs, and boot it by the entry of the known-good."""
-    good, trial = pinned(host, modules)
-    boot_known_good(host, good, more)
-    return good, trial
-
-
-def boot_known_good(host: Debian, good: BootSet, more: str = "") -> None:
-    words = f"{ARGUMENTS} {BOOT_WORD}={good.fingerprint}{more}"
-    line = f"BOOT_IMAGE=/trialboot/{good.fingerprint}/vmlinuz {words}"
-    host.boots(OLD, boot=NEXT_BOOT, command_line=line)
 
 
 @pytest.mark.parametrize(

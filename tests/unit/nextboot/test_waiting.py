@@ -4,13 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.nextboot.test_snapshot import (
-    ENTRY_OF_OLD,
-    boot_kept,
-    boot_known_good,
-    look,
-    upgrade,
-)
+from tests.unit.nextboot.snapshots import ENTRY_OF_OLD, boot_kept, boot_known_good, look, upgrade
 from tests.unit.workers.debian_host import NEW, NEXT_BOOT, debian
 from trialboot.core.gate.armed import candidate_of
 from trialboot.core.gate.board import Membership, Waiting

@@ -11,7 +11,8 @@ from typing import Any, Final
 from prometheus_client.parser import text_string_to_metric_families
 
 from tests.unit.core.verify.samples import boot_set
-from tests.unit.report.test_metrics import AT, OUTLOOK, state
+from tests.unit.report.metrics_state import OUTLOOK, state
+from tests.unit.report.states import AT
 from trialboot.core.facts import EntryId, ProgramSize, Unknown
 from trialboot.core.gate.board import Asked, Candidate, Entry, Permission
 from trialboot.core.packages.transaction import State, Transaction

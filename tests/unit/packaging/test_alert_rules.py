@@ -6,14 +6,13 @@ there.
 
 import json
 import re
-import subprocess
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final, TypeAlias
 
 import pytest
-import yaml
 
+from tests.unit.packaging.alert_rules import ROOT, RULES, promtool, rules
 from tests.unit.packaging.fleet import (
     ARMED,
     HEALTHY,
@@ -25,7 +24,6 @@ from tests.unit.packaging.fleet import (
     node,
     package_run,
     page,
-    program_of,
     protected,
     samples,
     waits_for_fleet,
@@ -33,8 +31,6 @@ from tests.unit.packaging.fleet import (
 from trialboot.core.packages.transaction import State
 from trialboot.core.words import Answer, Control, Level, Phase
 
-ROOT: Final = Path(__file__).parents[3]
-RULES: Final = sorted((ROOT / "packaging/prometheus").glob("*.rules.yml"))
 RUNBOOK: Final = ROOT / "docs/operations/alerts.md"
 INSTALLED: Final = "file:///usr/share/doc/trialboot/alerts.md"
 
@@ -44,22 +40,6 @@ GONE: Final = "nothing answers"
 WRITTEN: Final = ("trialboot_rendered_timestamp_seconds", ())
 Story: TypeAlias = Sequence[tuple[int, dict[str, Any] | str]]
 """What a node shows, after for how many minutes."""
-
-
-def rules() -> dict[str, dict[str, Any]]:
-    files = [yaml.safe_load(path.read_text(encoding="utf-8")) for path in RULES]
-    found = [rule for file in files for group in file["groups"] for rule in group["rules"]]
-    return {rule["alert"]: rule for rule in found}
-
-
-def promtool(*argv: str) -> None:
-    program = program_of("promtool")
-    if program is None:
-        pytest.skip("promtool is missing: packaging/set-up brings it")
-    done = subprocess.run(
-        [program, *argv], capture_output=True, text=True, check=False, timeout=120
-    )
-    assert done.returncode == 0, done.stdout + done.stderr
 
 
 def scrapes(story: Story) -> list[dict[Any, float]]:

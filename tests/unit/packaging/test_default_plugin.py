@@ -7,7 +7,7 @@ import pytest
 
 from tests.fakes.module_files import program
 from tests.unit.boot_hosts import BootHost, controlled_fedora
-from tests.unit.loaders.test_grub_bls import NEW, OLD, environment, install
+from tests.unit.loaders.bls_host import NEW, OLD, environment, install
 from tests.unit.packaging.scripts import DASH, ROOT, SILENT, run
 from trialboot.core.loaders.menu import KNOWN_GOOD, Resolved, next_entry, wanted_entry
 from trialboot.loaders.grub_bls import GrubBls

@@ -7,7 +7,7 @@ from typing import Any
 import yaml
 
 from tests.fakes import kured
-from tests.unit.packaging.test_alert_rules import ROOT, promtool, rules
+from tests.unit.packaging.alert_rules import ROOT, promtool, rules
 
 GATE = ROOT / "packaging/prometheus/reboot-gate.yml"
 

@@ -6,25 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.fakes.folder import write
+from tests.unit.readers.operator_programs import NOTIFY, REQUIRED, WANTED, operator_program
 from trialboot.core.errors import HostError
 from trialboot.core.verify.operator_checks import CheckLevel
 from trialboot.host.door import Host
 from trialboot.readers.operator_programs import read_checks, read_notifiers
-
-REQUIRED, WANTED, NOTIFY = "checks.d/required.d", "checks.d/wanted.d", "notify.d"
-
-
-def operator_program(
-    root: Path,
-    name: str,
-    folder: str = REQUIRED,
-    mode: int = 0o755,
-    script: str | bytes = "#!/bin/sh\n",
-) -> Path:
-    path = write(root, f"etc/trialboot/{folder}/{name}", script)
-    path.chmod(mode)
-    return path
 
 
 def notifiers(root: Path) -> list[tuple[str, str]]:

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import write
+from tests.unit.readers.package_records import RECORD, TEXT
 from trialboot.core.facts import Package, Unknown
 from trialboot.core.packages.transaction import Condition, HalfDone, HistoryRecord
 from trialboot.host.door import Host
@@ -20,57 +21,6 @@ from trialboot.readers.packages import (
     parse_status,
     read_database,
 )
-
-TEXT = """\
-Package: zlib1g
-Status: install ok installed
-Priority: optional
-Architecture: amd64
-Multi-Arch: same
-Version: 1:1.2.13.dfsg-1
-Description: compression library
- Package: this is not a field
- .
- Version: neither is this
-
-Package: linux-image-6.1.0-56-amd64
-Status: deinstall ok config-files
-Architecture: amd64
-Version: 6.1.1
-
-Package: base
-Status: hold ok installed
-Architecture: all
-Version: 3
-
-Package: broken
-Status: install ok half-configured
-Architecture: all
-Version: 4
-
-Package: torn
-Status: install reinstreq half-installed
-Architecture: all
-Version: 5
-
-Package: waits
-Status: install ok triggers-pending
-Architecture: all
-Version: 6
-
-Package: zlib1g
-Status: install ok installed
-Architecture: i386
-Version: 1:1.2.13.dfsg-1
-"""
-RECORD = """
-Start-Date: 2026-11-25  13:11:00
-Commandline: apt-get install linux-image-amd64
-Requested-By: ann (1000)
-Install: linux-image-6.1.0-56-amd64:amd64 (6.1.1, automatic)
-Error: Sub-process /usr/bin/dpkg returned an error code (1)
-End-Date: 2026-11-25  13:12:00
-"""
 
 
 @pytest.fixture(autouse=True)

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.core.formats import test_rpm_header
+from tests.unit.core.formats import rpm_headers
 from trialboot.core.facts import Package, Unknown
 from trialboot.host.door import Host
 from trialboot.readers.rpmdb import (
@@ -18,10 +18,10 @@ from trialboot.readers.rpmdb import (
 )
 
 SCHEMA = "CREATE TABLE Packages (hnum INTEGER PRIMARY KEY AUTOINCREMENT, blob BLOB NOT NULL)"
-APP = test_rpm_header.with_entry((test_rpm_header.NAME, test_rpm_header.STRING, 1, b"app\0"))
-KEY = test_rpm_header.header(
-    (test_rpm_header.NAME, test_rpm_header.STRING, 1, b"gpg-pubkey\0"),
-    *test_rpm_header.KERNEL[1:3],
+APP = rpm_headers.with_entry((rpm_headers.NAME, rpm_headers.STRING, 1, b"app\0"))
+KEY = rpm_headers.header(
+    (rpm_headers.NAME, rpm_headers.STRING, 1, b"gpg-pubkey\0"),
+    *rpm_headers.KERNEL[1:3],
 )
 FOUND = (
     Package(name="app", version="6.12.0-55.el10", architecture="x86_64"),
@@ -42,12 +42,12 @@ def database(root: Path, *headers: object, place: str = PLACES[0]) -> Path:
 
 @pytest.mark.parametrize("place", PLACES)
 def test_packages_are_read_from_either_place_in_order(tmp_path: Path, place: str) -> None:
-    database(tmp_path, test_rpm_header.header(*test_rpm_header.KERNEL), APP, place=place)
+    database(tmp_path, rpm_headers.header(*rpm_headers.KERNEL), APP, place=place)
     assert read_rpm_packages(Host(root=tmp_path)) == FOUND
 
 
 def test_a_key_is_no_package(tmp_path: Path) -> None:
-    assert all(tag != test_rpm_header.ARCHITECTURE for tag, *_ in test_rpm_header.KERNEL[:3])
+    assert all(tag != rpm_headers.ARCHITECTURE for tag, *_ in rpm_headers.KERNEL[:3])
     database(tmp_path, KEY, APP)
     assert read_rpm_packages(Host(root=tmp_path)) == FOUND[:1]
 

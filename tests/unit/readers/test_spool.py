@@ -13,25 +13,11 @@ import pytest
 from tests.fakes.folder import write
 from tests.fakes.locks import held
 from tests.fakes.spooled import take_notes
+from tests.unit.readers.package_records import WHOLE
 from trialboot.core.packages.note import Leader, Note
 from trialboot.host.door import Host, utc_now
 from trialboot.readers import spool
 
-WHOLE = """\
-v=1
-event=begin
-up=12.34
-boot=abc
-pid=103
-ppid=102
-chain=102:sh 100:apt-get 90:bash
-action=install
-sudo_user=ann
-command=apt-get install x=1
-pkg=linux-image 1 < 2
-pkg=firmware - < 1
-end
-"""
 MTIME = 1_700_000_000
 
 

@@ -23,9 +23,9 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from tests.fakes.folder import folder_host
 from tests.unit.boot_hosts import protected
-from tests.unit.cli.test_commands import Shell
+from tests.unit.cli.shell import Shell
 from tests.unit.released import samples
-from tests.unit.report.test_state import outlook, state
+from tests.unit.report.states import outlook, state
 from trialboot.cli.commands import parser_of
 from trialboot.cli.standalone import OUTCOME_CODES
 from trialboot.cluster import node

@@ -5,8 +5,8 @@ from dataclasses import replace
 from typing import Any, Final
 
 from tests.unit.core.trial.incident import incident
-from tests.unit.report.test_fleet_state import ASKED, FAILED
-from tests.unit.report.test_state import (
+from tests.unit.report.fleet_states import ASKED, FAILED
+from tests.unit.report.states import (
     AT,
     GOOD,
     NEW,

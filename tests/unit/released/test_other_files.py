@@ -14,11 +14,12 @@ import pytest
 from tests.fakes.folder import folder_host
 from tests.unit.boot_hosts import controlled_systemd_boot
 from tests.unit.loaders.host_folder import SIMPLE
-from tests.unit.loaders.test_own_block import PLAIN, raid_node
-from tests.unit.loaders.test_systemd_boot import OURS, variable
+from tests.unit.loaders.own_block_host import PLAIN, raid_node
+from tests.unit.loaders.systemd_boot_host import variable
 from tests.unit.released.lives import each
 from trialboot.cli import commands as cli
 from trialboot.core.loaders.menu import OWN_BLOCK, Carrier
+from trialboot.core.loaders.systemd_boot import OURS
 from trialboot.loaders.boot_files import GRUB_ENVIRONMENT
 from trialboot.loaders.grub import Grub
 from trialboot.loaders.one_shots.environment_block import BEFORE, give_back

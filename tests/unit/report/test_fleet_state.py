@@ -2,19 +2,10 @@
 
 from dataclasses import replace
 
-from tests.unit.features.fleet.rules.samples import NEW, at, says
-from trialboot.core.gate.board import Asked, Permission
-from trialboot.core.words import Answer, Said
+from tests.unit.features.fleet.rules.samples import at, says
+from tests.unit.report.fleet_states import ASKED, FAILED
+from trialboot.core.words import Said
 from trialboot.report.fleet_state import MAX_ENTRIES, fleet_of
-
-FAILED = replace(says("worker-9", Said.WORSE, 3), why="no network")
-ASKED = Asked(
-    at=at(7),
-    permission=Permission(answer=Answer.FAILED, why="it failed on worker-9: no network"),
-    fingerprint="f" * 64,
-    candidate=NEW,
-    entries=(says("worker-1", Said.SOUND), says("worker-2", Said.TRYING), FAILED),
-)
 
 
 def test_the_answer_comes_with_what_the_others_say() -> None:

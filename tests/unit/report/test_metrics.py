@@ -9,26 +9,21 @@ from hypothesis import strategies as st
 from prometheus_client.parser import text_string_to_metric_families
 
 from tests.unit.core.verify.samples import boot_set
-from tests.unit.report.test_state import AT, GOOD, WISH, change, outlook
-from tests.unit.report.test_state import state as known
+from tests.unit.report.metrics_state import OUTLOOK, state
+from tests.unit.report.states import AT, GOOD, WISH
 from trialboot import __version__
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.gate import board
 from trialboot.core.packages.transaction import State, Transaction
-from trialboot.core.protection import Protection
 from trialboot.core.trial.boot_end import Crashes, Ends
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Choice, Condemned, Refused, Trial
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
-from trialboot.core.words import Area, Level, Outcome, Phase
+from trialboot.core.words import Outcome, Phase
 from trialboot.report.metrics import MAX_CONDEMNED, render
 from trialboot.writers.store import Delivered
 
 Samples = dict[tuple[str, tuple[str, ...]], float]
-
-
-def state(trial: Trial | None = None, **other: Any) -> dict[str, Any]:
-    return known(trial or Trial(), **{"outlook": None, "counters": {}, **other})
 
 
 def samples(made: dict[str, Any]) -> Samples:
@@ -45,11 +40,6 @@ def of(found: Samples, name: str) -> dict[str, float]:
     return {"/".join(labels): value for (known, labels), value in found.items() if known == name}
 
 
-OUTLOOK: Final = outlook(
-    *(change(Area.FIRMWARE, name, "x", "y") for name in "abc"),
-    wanted=GOOD,
-    protection=Protection(level=Level.FULL),
-)
 FULL: Final = state(
     Trial(
         phase=Phase.TRIAL,

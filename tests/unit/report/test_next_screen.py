@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.report.shown import following, status
-from tests.unit.report.test_state import (
+from tests.unit.report.states import (
     GOOD,
     NEW,
     REFUSED,

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from tests.unit.report.shown import status
-from tests.unit.report.test_state import (
+from tests.unit.report.states import (
     AT,
     GOOD,
     GOOD_SHOWN,

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.report.test_state import NEW, REFUSED, WORSE, condemned, outlook, state, trial
+from tests.unit.report.states import NEW, REFUSED, WORSE, condemned, outlook, state, trial
 from trialboot.core.packages.transaction import Condition, HalfDone
 from trialboot.core.trial.values import Hold, Trial
 from trialboot.core.verify.verdict import Verdict

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.readers.test_operator_programs import REQUIRED, WANTED, operator_program
+from tests.unit.readers.operator_programs import REQUIRED, WANTED, operator_program
 from tests.unit.workers.debian_host import BOOT, debian
 from trialboot.config import Config, Verify
 from trialboot.core.errors import HostError

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from tests.unit.loaders.host_folder import OLD, SIMPLE, Node, make_node
-from tests.unit.workers.test_standstill import line_of
+from tests.unit.workers.standstill_systemd import line_of
 from trialboot.core.command_line import plain_command_line
 from trialboot.core.errors import HostError
 from trialboot.core.facts import BootId, EntryId

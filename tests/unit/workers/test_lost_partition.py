@@ -9,8 +9,8 @@ from tests.fakes.folder import write
 from tests.unit.boot_hosts import EFIVARS
 from tests.unit.loaders import machines
 from tests.unit.loaders.efi_host import Firmware
-from tests.unit.workers.test_one_error import Node
-from tests.unit.workers.test_standstill import REBOOT, Systemd
+from tests.unit.workers.pinned_node import Node
+from tests.unit.workers.standstill_systemd import REBOOT, Systemd
 from trialboot.core.errors import HostError, LoaderError, VaultError
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.loaders.efi import format_number

@@ -8,8 +8,8 @@ import pytest
 from tests.unit.boot_hosts import block, controlled_fedora, controlled_systemd_boot
 from tests.unit.loaders.efi_host import boot_next_node
 from tests.unit.loaders.host_folder import Node, every_cut, make_node
-from tests.unit.loaders.test_kexec import ALL_ON_RAID, ALLOWED
-from tests.unit.loaders.test_own_block import raid_node
+from tests.unit.loaders.kexec_host import ALL_ON_RAID, ALLOWED
+from tests.unit.loaders.own_block_host import raid_node
 from tests.unit.workers.standing import menu_of, older_and_own
 from trialboot.config import PATH as CONFIG
 from trialboot.core.loaders.menu import KNOWN_GOOD, Resolved, next_entry

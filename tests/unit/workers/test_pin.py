@@ -18,7 +18,7 @@ from tests.unit.boot_hosts import (
     controlled_systemd_boot,
     image_parts,
 )
-from tests.unit.core.trial.test_reboot import OUTLOOK
+from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.loaders.host_folder import (
     OLD,
     SIMPLE,

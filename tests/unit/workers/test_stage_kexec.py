@@ -9,7 +9,7 @@ import pytest
 
 from tests.unit.loaders.efi_host import Firmware
 from tests.unit.loaders.host_folder import SIMPLE, Node, PowerCutError, power_for, reached
-from tests.unit.loaders.test_kexec import BLOCK, raid_alone
+from tests.unit.loaders.kexec_host import BLOCK, raid_alone
 from trialboot.core.errors import HostError, LoaderError
 from trialboot.core.facts import EntryId
 from trialboot.core.loaders.grub import parse_environment

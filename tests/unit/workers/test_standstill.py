@@ -1,6 +1,6 @@
 """What leaves a trial that stands still, and what starts a daemon that waits for too long."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
@@ -8,36 +8,14 @@ import pytest
 
 from tests.unit.loaders.host_folder import OLD, SIMPLE, Node
 from tests.unit.workers.standing import stand
-from trialboot.core.errors import HostError
+from tests.unit.workers.standstill_systemd import REBOOT, Systemd, line_of
 from trialboot.core.facts import EntryId
 from trialboot.host.door import Host
 from trialboot.loaders.grub import Grub
 from trialboot.workers import late_start, standstill
 
-REBOOT = "systemctl --force reboot"
 START_ANYWAY = "systemctl start --no-block --job-mode=ignore-dependencies trialbootd.service"
 PERMISSION = "systemctl start --no-block trialboot-standstill.service"
-
-
-@dataclass
-class Systemd:
-    """Answers systemctl, and remembers what it was asked to do."""
-
-    beside: Callable[..., str]
-    properties: dict[str, str] = field(default_factory=dict)
-    done: list[str] = field(default_factory=list)
-    dead: bool = False
-
-    def __call__(self, argv: Sequence[str], **options: object) -> str:
-        if argv[0] != "systemctl":
-            return self.beside(argv, **options)
-        if self.dead:
-            raise HostError("«systemctl» exited with 1")
-        if argv[1] != "show":
-            self.done.append(" ".join(argv))
-            return ""
-        name, *unit = [word for word in argv[2:] if word != "--value"]
-        return self.properties.get(" ".join([name.partition("=")[2], *unit]), "") + "\n"
 
 
 @dataclass
@@ -60,12 +38,6 @@ class Standing:
     def leave(self) -> list[str]:
         standstill.work(self.host)
         return self.systemd.done
-
-
-def line_of(node: Node, entry: str) -> str:
-    """Give the command line that GRUB hands over for an entry."""
-    found = next(known for known in Grub(node.host).state().entries if known.id == entry)
-    return f"BOOT_IMAGE={found.kernel} {found.arguments}"
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.report.test_state import state, trial
+from tests.unit.report.states import state, trial
 from tests.unit.workers.debian_host import BOOT, NEXT_BOOT, OLD, Debian, debian
 from trialboot.core.errors import HostError, StoreError
 from trialboot.core.facts import BootId, Unknown

@@ -1,39 +1,8 @@
 """A compressed file that was cut short, as a full disk leaves it."""
 
-import gzip
-import lzma
-import subprocess
-
 import pytest
 
-from tests.fakes.module_files import program
-from trialboot.core.formats.compressed import is_cut
-
-TEXT = bytes(range(256)) * 4000 + gzip.compress(b"x" * 1000) * 300
-
-
-def packed_by(*words: str) -> bytes:
-    return subprocess.run(
-        [program(words[0]), *words[1:]], input=TEXT, capture_output=True, check=True
-    ).stdout
-
-
-PACKED = {
-    "gzip": gzip.compress(TEXT),
-    "xz": lzma.compress(TEXT),
-    "zstd": packed_by("zstd", "-1", "-c"),
-    "zstd of a known size": packed_by("zstd", "-3", "-c", f"--stream-size={len(TEXT)}"),
-    "zstd without a sum": packed_by("zstd", "-1", "-c", "--no-check"),
-    # Frames of blocks that only lz4 itself has to understand.
-    "lz4": b"\x02\x21\x4c\x18" + (b"\x00\x10\0\0" + b"packed data" * 372 + b"last") * 3,
-    "lz4, one file behind another": (b"\x02\x21\x4c\x18" + b"\x00\x10\0\0" + b"data" * 1024) * 3,
-}
-EARLY = b"early archive..." * 4
-
-
-def cut(content: bytes) -> bool:
-    whole = EARLY + content
-    return is_cut(lambda length, at: whole[at : at + length], len(EARLY), len(whole))
+from tests.unit.core.formats.compressed_files import PACKED, cut
 
 
 @pytest.mark.parametrize("content", PACKED.values(), ids=PACKED)

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.trial import test_machine as trials
-from tests.unit.core.trial.test_standstill import GOOD, NEW, OTHER, TRIAL
-from tests.unit.features.fleet.rules.test_poll import GO, NO
+from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.stalled_trial import GOOD, NEW, OTHER, TRIAL
+from tests.unit.features.fleet.rules.answers import GO, NO
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.gate.armed import armed_since, still_waits

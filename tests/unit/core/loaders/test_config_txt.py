@@ -6,25 +6,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from tests.unit.core.loaders.raspberry_pi import PI4, UBUNTU
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.booted_entry import entries_of
 from trialboot.core.loaders.config_txt import PiBoot, parse_config_txt
 from trialboot.core.loaders.menu import Menu, MenuEntry
 
-PI4 = "Raspberry Pi 4 Model B Rev 1.4"
 PI5 = "Raspberry Pi 5 Model B Rev 1.0"
-UBUNTU = """\
-[all]
-kernel=vmlinuz
-cmdline=cmdline.txt
-initramfs initrd.img followkernel
-
-[pi4]
-max_framebuffers=2
-
-[all]
-dtparam=audio=on
-"""
 RASPBERRY_PI_OS = "# comment\ncamera_auto_detect=1\nauto_initramfs=1\narm_64bit=1\n[cm5]\na=b\n"
 
 

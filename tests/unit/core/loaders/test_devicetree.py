@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.unit.core.loaders.test_menu import menu_of as grub_menu
+from tests.unit.core.loaders.menus import menu_of as grub_menu
 from trialboot.core.architecture import ARCHITECTURES
 from trialboot.core.loaders.bls import EntryFile
 from trialboot.core.loaders.blscfg import blscfg_entries

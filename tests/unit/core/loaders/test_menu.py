@@ -11,6 +11,7 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from tests.unit.answers import known, why_not
+from tests.unit.core.loaders.menus import menu_of
 from trialboot.core.errors import LoaderError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.bls import EntryFile
@@ -49,10 +50,6 @@ OLD = f"{ADVANCED}>gnulinux-6.1.0-56-amd64-advanced-{UUID}"
 NEW = f"{ADVANCED}>gnulinux-6.12.117-amd64-advanced-{UUID}"
 PLAIN_LINE = 'root=/dev/sda2 ro "dyndbg=file x.c +p" quiet panic=10'
 SAVED_DEFAULT = PLAIN.replace('default="0"', 'default="${saved_entry}"')
-
-
-def menu_of(text, **environment):
-    return known(parse_menu(text, environment))
 
 
 def resolved(answer):

@@ -8,6 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests.unit.answers import known, why_not
+from tests.unit.core.loaders.menus import ENTRY, HEADER, WITH, WITHOUT
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.bls import EntryFile
 from trialboot.core.loaders.booted_entry import entry_of
@@ -224,39 +225,6 @@ def test_a_menu_that_lost_lines_never_hides_what_waits(data):
 
 # --- Ubuntu's cloud images start a kernel without an initrd, and then perhaps with one -----------
 
-HEADER = """\
-load_env
-if [ "${initrdfail}" = 2 ]; then
-  set initrdfail=
-elif [ "${initrdfail}" = 1 ]; then
-  set next_entry="${prev_entry}"
-  set prev_entry=
-  save_env prev_entry
-  if [ "${next_entry}" ]; then
-    set initrdfail=2
-  fi
-fi
-if [ "${next_entry}" ]; then
-  set default="${next_entry}"
-  set next_entry=
-  save_env next_entry
-else
-  set default="${saved_entry}"
-fi
-set timeout=0
-"""
-ENTRY = """\
-menuentry 'NAME' --id NAME {
- if [ "${initrdfail}" = 1 ]; then
-  linux /NAME root=PARTUUID=p ro
-  initrd /i
- else
-  linux /NAME root=PARTUUID=p ro panic=-1
- fi
- initrdfail
-}
-"""
-WITHOUT, WITH = "root=PARTUUID=p ro panic=-1", "root=PARTUUID=p ro"
 MENU = (
     HEADER
     + "".join(ENTRY.replace("NAME", name) for name in ("a", "b"))

@@ -9,7 +9,7 @@ from datetime import datetime, timedelta
 from typing import Any, Final
 
 from tests.fakes.folder import folder_host
-from tests.unit.released.test_records import RECORDS
+from tests.unit.released.lives import FOLDER
 from trialboot.core.facts import BootId
 from trialboot.core.trial.events import Booted, Event, Judgement, Seen
 from trialboot.core.trial.machine import step
@@ -42,7 +42,7 @@ _EVIDENCE: Final = ("the kernel refused it", "module ")
 
 def recorded(name: str, kind: Any) -> Any:
     """Give a record that 0.1.0 has left."""
-    found = store.load(folder_host(RECORDS), f"/{name}.json", kind)
+    found = store.load(folder_host(FOLDER / "0.1.0"), f"/{name}.json", kind)
     assert isinstance(found, kind)
     return found
 

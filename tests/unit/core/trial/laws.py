@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Final
 
-from tests.unit.core.trial.test_machine import todo_of
+from tests.unit.core.trial.samples import todo_of
 from tests.unit.core.trial.world import (
     AT,
     BEFORE,

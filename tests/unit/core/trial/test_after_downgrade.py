@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.trial import test_machine as trials
-from tests.unit.core.trial.test_machine import AT, GOOD, LATER, NEW
+from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.samples import AT, GOOD, LATER, NEW
 from trialboot.core.trial.actions import BootOnce, Reboot
 from trialboot.core.trial.after_downgrade import only_reports, recalled
 from trialboot.core.trial.arming import seen

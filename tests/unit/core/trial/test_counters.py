@@ -4,11 +4,13 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.trial.test_machine import (
+from tests.unit.core.trial.samples import (
     ARMED,
+    BLESSING,
     FRESH,
     GOOD,
     LATER,
+    ON_TRIAL,
     SOUND,
     TRYING,
     UNKEPT,
@@ -19,9 +21,6 @@ from tests.unit.core.trial.test_machine import (
 from trialboot.core.trial.counters import counter_of
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.values import Decision
-
-ON_TRIAL = Decision(trial=TRYING)
-BLESSING = step(TRYING, judged(SOUND), ARMED)
 
 
 def performed(decision: Decision) -> Decision:

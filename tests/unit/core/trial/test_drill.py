@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.trial import test_standstill as standstill
-from tests.unit.core.trial.test_machine import (
+from tests.unit.core.trial import stalled_trial as standstill
+from tests.unit.core.trial.samples import (
     ARMED,
     AT,
     GIVEN_BACK,

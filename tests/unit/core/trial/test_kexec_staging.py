@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.core.trial.test_standstill import GOOD, MENU, NEW, OTHER, TRIAL
+from tests.unit.core.trial.stalled_trial import GOOD, MENU, NEW, OTHER, TRIAL
 from trialboot.core.facts import EntryId, Unknown
 from trialboot.core.loaders.menu import KEXEC, OWN_BLOCK, Carrier
 from trialboot.core.timestamp import NEVER

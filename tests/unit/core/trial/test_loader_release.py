@@ -4,16 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.trial.test_machine import (
-    ARMED,
-    AT,
-    GOOD,
-    HELD,
-    OBSERVE,
-    STEADY,
-    TOO_LONG,
-    seen,
-)
+from tests.unit.core.trial.samples import ARMED, AT, GOOD, HELD, OBSERVE, STEADY, TOO_LONG, seen
 from trialboot.core.trial.actions import GiveUp, Tell, Unpin
 from trialboot.core.trial.loader_release import after, not_given_back
 from trialboot.core.trial.machine import step

@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
-from tests.unit.core.trial import test_reboot
-from tests.unit.core.trial.test_machine import GOOD, LACKING, NEW, REFUSED, SOUND, condemned
+from tests.unit.core.trial import outlooks
+from tests.unit.core.trial.samples import GOOD, LACKING, NEW, REFUSED, SOUND, condemned
 from trialboot.core.facts import Unknown
 from trialboot.core.nextboot.change import Change
 from trialboot.core.packages.transaction import Condition, HalfDone
@@ -15,7 +15,7 @@ from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Hold, Trial
 from trialboot.core.words import Area, Phase, Risk
 
-OUTLOOK = replace(test_reboot.OUTLOOK, running=NEW, changes=())
+OUTLOOK = replace(outlooks.OUTLOOK, running=NEW, changes=())
 ELSEWHERE = Change(
     area=Area.LOADER,
     subject="kexec",

@@ -2,8 +2,8 @@
 
 from dataclasses import fields, replace
 
-from tests.unit.core.trial.test_machine import AT, GOOD, HERE, booted
-from tests.unit.core.trial.test_reboot import OUTLOOK
+from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.samples import AT, GOOD, HERE, booted
 from trialboot.core.trial.outlook import booted_of
 
 SEEN = replace(

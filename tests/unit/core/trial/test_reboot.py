@@ -4,7 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.trial.test_machine import (
+from tests.unit.core.trial.outlooks import HELD, OUTLOOK, ROW
+from tests.unit.core.trial.samples import (
     BACK,
     BLIND,
     GOOD,
@@ -18,33 +19,12 @@ from tests.unit.core.trial.test_machine import (
     WAITING,
     condemned,
 )
-from trialboot.core.facts import BootId, Unknown
-from trialboot.core.nextboot.change import Change, Kind
-from trialboot.core.trial.outlook import Outlook
+from trialboot.core.facts import Unknown
+from trialboot.core.nextboot.change import Kind
 from trialboot.core.trial.reboot import boots_another, why_held_back
 from trialboot.core.trial.values import Choice, Hold, Trial
-from trialboot.core.words import KNOWN_GOOD, Area, Risk
+from trialboot.core.words import KNOWN_GOOD, Area
 
-ROW = Change(
-    kind=Kind.KERNEL_SWITCHED,
-    area=Area.KERNEL,
-    subject="release",
-    before="a",
-    after="b",
-    risk=Risk.CAUTION,
-)
-OUTLOOK = Outlook(
-    taken_at="",
-    boot=BootId("b"),
-    running=GOOD,
-    wanted=NEW,
-    next_entry=NEW.entry,
-    once_pending=False,
-    changes=(ROW,),
-    sentence="",
-    protection=BLIND,
-)
-HELD = replace(STEADY, hold=Hold(at="", why="freeze"))
 HELD_UNTIL = replace(STEADY, hold=Hold(at="", why="freeze", until="2026-01-05T06:00:00Z"))
 HINDERED = replace(STEADY, refused=replace(REFUSED, obstacles=("no one-shot",)))
 FAILED = replace(STEADY, condemned=(condemned(NEW),))

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.trial import test_machine as trials
-from tests.unit.features.notify.rules.test_notification import SOUND, WORSE
+from tests.unit.core.trial import samples as trials
+from tests.unit.features.notify.rules.verdicts import SOUND, WORSE
 from trialboot.core.facts import BootId
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState, following

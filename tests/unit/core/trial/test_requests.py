@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.trial.test_machine import (
+from tests.unit.core.trial.samples import (
     ARMED,
     AT,
     BACK,

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from tests.unit.core.trial.test_machine import (
+from tests.unit.core.trial.samples import (
     ARMED,
     AT,
     GOOD,

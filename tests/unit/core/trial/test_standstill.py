@@ -5,32 +5,17 @@ from typing import Any
 
 import pytest
 
+from tests.unit.core.trial.stalled_trial import GOOD, MENU, OLD, OTHER, OWN, TRIAL
 from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId, Unknown
 from trialboot.core.kernel import Kernel
-from trialboot.core.loaders.menu import KNOWN_GOOD, SYSTEMD_BOOT, Menu, MenuEntry
+from trialboot.core.loaders.menu import KNOWN_GOOD, SYSTEMD_BOOT
 from trialboot.core.trial.standstill import Standstill, why_stay
-from trialboot.core.trial.values import Choice, Trial
+from trialboot.core.trial.values import Choice
 from trialboot.core.words import Phase
 
-GOOD, NEW = boot_set("old"), boot_set("new")
-OWN = MenuEntry(
-    id=KNOWN_GOOD,
-    title="known-good",
-    place=(0,),
-    arguments=f"ro trialboot.boot={GOOD.fingerprint}",
-)
-OTHER = MenuEntry(id=EntryId("new"), title="new", place=(1,), kernel="/vmlinuz", arguments="ro")
-OLD = MenuEntry(id=EntryId("old"), title="old", place=(2,), kernel="/old", arguments="ro")
-MENU = Menu(entries=(OWN, OTHER, OLD), default_spec="saved", saved=KNOWN_GOOD)
 KERNEL = Kernel(
     release="6.1-new", version="", command_line="BOOT_IMAGE=/vmlinuz ro", boot=BootId("b")
-)
-TRIAL = Trial(
-    phase=Phase.ARMED,
-    known_good=GOOD,
-    pinned=True,
-    candidate=Choice(entry=EntryId("new"), boot_set=NEW),
 )
 NOW = Standstill(
     armed=True,

@@ -8,6 +8,18 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.verify.node_changes import (
+    CHANGED,
+    ETH0_GONE,
+    ITS_LINK,
+    NEW_ENS3,
+    OTHER_NODE,
+    PASSING,
+    ignored,
+    reconfigured,
+    renamed,
+    upgraded,
+)
 from tests.unit.core.verify.nodes import (
     ALL,
     AWS,
@@ -59,35 +71,12 @@ BARE_LXC = "eBPF cil_from_container is on {} of {} pod interfaces lxc* ingress, 
 NEW_POD = "lxc0ff"
 RA = 9
 FIRST = ("10 eBPF roles, 6 links, 4 routes and 4 rules to learn from",)
-ETH0_GONE = (
-    "link eth0 (device) is gone or has no carrier",
-    "eBPF cil_to_netdev is missing at dev:eth0 egress (skb)",
-    "eBPF cil_from_netdev is missing at dev:eth0 ingress (skb)",
-    "route 10.0.0.0/24 dev eth0 table 254 is gone",
-    "route default via 10.0.0.1 dev eth0 table 254 is gone",
-)
-NEW_ENS3 = (
-    "new eBPF cil_to_netdev at dev:ens3 egress",
-    "new eBPF cil_from_netdev at dev:ens3 ingress",
-    "new link ens3 (device)",
-    "new route 10.0.0.0/24 dev ens3 table 254",
-    "new route default via 10.0.0.1 dev ens3 table 254",
-)
-CHANGED = "(the CNI itself was changed)"
 NOT_ITS = "(not the CNI's)"
-OTHER_NODE = "the only other node may be gone"
-PASSING = "(it comes with pods, programs or other nodes)"
-ITS_LINK = "(its link comes with pods, programs or other nodes)"
 IMAGE = "cilium:v1.15.3@sha256:aa"
 SOCKET_LB_GONE = tuple(
     f"eBPF cil_sock4_{call} is missing at cgroup:root {hook} (cgroup)"
     for call, hook in (("connect", "inet4_connect"), ("sendmsg", "udp4_sendmsg"))
 )
-
-
-def upgraded(node: Node) -> Node:
-    """Show the same CNI in another version."""
-    return node.with_agent(image="cni:v2@sha256:bb", age=90.0)
 
 
 def in_pods(node: Node, *uids: str) -> Node:
@@ -98,24 +87,6 @@ def in_pods(node: Node, *uids: str) -> Node:
 
 def without_socket_lb(node: Node) -> Node:
     return node.less("attachments", "cgroup:root * cil_*")
-
-
-def reconfigured(node: Node) -> Node:
-    return node.with_configuration(digest="d2")
-
-
-def renamed(node: Node, old: str, new: str) -> Node:
-    """Show a network device under another name, with all that hangs on it."""
-    node = node.changed("links", old, name=new)
-    node = node.changed("routes", f"* dev {old} *", link=new)
-    node = node.mapped("rules", lambda r: replace(r, input_link=new) if r.input_link == old else r)
-    node = node.mapped("neighbours", lambda n: replace(n, link=new) if n.link == old else n)
-    node = node.mapped(
-        "sysctls", lambda s: replace(s, name=s.name.replace(f".conf.{old}.", f".conf.{new}."))
-    )
-    return node.mapped(
-        "attachments", lambda a: replace(a, place=f"dev:{new}") if a.place == f"dev:{old}" else a
-    )
 
 
 def with_new_pod(node: Node, name: str = NEW_POD, *, carried: bool, value: str = "0") -> Node:
@@ -223,10 +194,6 @@ ADDED = Amendments(
 
 def pinned(*lines: str) -> Amendments:
     return Amendments(pin=lines)
-
-
-def ignored(*lines: str) -> Amendments:
-    return Amendments(ignore=lines)
 
 
 def added(*lines: str) -> Amendments:

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.verify.node_changes import NO_CILIUM, REMOTE_FLANNEL
 from tests.unit.core.verify.nodes import (
     AWS,
     CALI,
@@ -57,37 +58,12 @@ def not_proven(node: Node, target: str, *pods: str) -> Node:
 
 
 _LXC_BARE = with_lxc(CILIUM, LXC, carried=0)
-NO_CILIUM = (
-    "eBPF cil_sock4_connect is missing at cgroup:root inet4_connect (cgroup)",
-    "eBPF cil_sock4_sendmsg is missing at cgroup:root udp4_sendmsg (cgroup)",
-    "eBPF cil_from_host is missing at dev:cilium_host egress (skb)",
-    "eBPF cil_to_host is missing at dev:cilium_host ingress (skb)",
-    "eBPF cil_to_host is missing at dev:cilium_net ingress (skb)",
-    "eBPF cil_to_overlay is missing at dev:cilium_vxlan egress (skb)",
-    "eBPF cil_from_overlay is missing at dev:cilium_vxlan ingress (skb)",
-    "eBPF cil_to_netdev is missing at dev:eth0 egress (skb)",
-    "eBPF cil_from_netdev is missing at dev:eth0 ingress (skb)",
-    "eBPF cil_from_container is missing at dev:lxc_health ingress (skb)",
-    "link cilium_host (veth) is gone or has no carrier",
-    "link cilium_net (veth) is gone or has no carrier",
-    "link cilium_vxlan (vxlan) is gone or has no carrier",
-    "link lxc_health (veth) is gone or has no carrier",
-    "route 10.244.1.5/32 dev cilium_host table 254 is gone",
-    "route to this node's own pods dev cilium_host table 254 is gone",
-    "no IPv4 route of protocol 2 is left, 3 before",
-    "rule from all fwmark 0x200/0xf00 lookup 2004 is gone",
-)
 _CTLB = (
     "eBPF calico_connect_ is missing at cgroup:root inet4_connect (cgroup)",
     "eBPF calico_recvmsg_ is missing at cgroup:root udp4_recvmsg (cgroup)",
     "eBPF calico_sendmsg_ is missing at cgroup:root udp4_sendmsg (cgroup)",
 )
 _NO_BIRD = "no IPv4 route of protocol 12 is left, 2 before"
-REMOTE_FLANNEL = (
-    "link flannel.1 (vxlan) is gone or has no carrier",
-    "no IPv4 route of protocol 3 is left, 2 before",
-    "no permanent neighbour of flannel.1 is left, 2 before",
-)
 _WITH_PROXY = CILIUM.with_cni(agents=(agent("cilium-agent"), agent("kube-proxy")))
 _BLACKHOLE_ONLY = CALICO.less("routes", "10.244.[23].* proto 12")
 

@@ -7,6 +7,17 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.verify.node_changes import (
+    CHANGED,
+    ETH0_GONE,
+    ITS_LINK,
+    NEW_ENS3,
+    OTHER_NODE,
+    PASSING,
+    reconfigured,
+    renamed,
+    upgraded,
+)
 from tests.unit.core.verify.nodes import (
     AWS,
     BOOT,
@@ -29,17 +40,6 @@ from tests.unit.core.verify.nodes import (
 )
 from tests.unit.core.verify.samples import KERNEL
 from tests.unit.core.verify.stories import Story, expected, promise, same, told, unsure, worse
-from tests.unit.core.verify.test_false_alarms import (
-    CHANGED,
-    ETH0_GONE,
-    ITS_LINK,
-    NEW_ENS3,
-    OTHER_NODE,
-    PASSING,
-    reconfigured,
-    renamed,
-    upgraded,
-)
 from trialboot.core.verify.checks import network_checks
 from trialboot.core.verify.comparison import case_of
 from trialboot.core.verify.facts import Address, Link

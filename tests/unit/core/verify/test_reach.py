@@ -8,6 +8,13 @@ from dataclasses import replace
 
 import pytest
 
+from tests.unit.core.verify.node_changes import (
+    ITS_LINK,
+    NO_CILIUM,
+    PASSING,
+    REMOTE_FLANNEL,
+    renamed,
+)
 from tests.unit.core.verify.nodes import (
     CILIUM,
     CILIUM_NEVER_STARTED,
@@ -23,12 +30,6 @@ from tests.unit.core.verify.nodes import (
 )
 from tests.unit.core.verify.samples import NETWORK, contract, observation
 from tests.unit.core.verify.stories import Story, expected, same, told, unsure, worse
-from tests.unit.core.verify.test_false_alarms import (
-    ITS_LINK,
-    PASSING,
-    renamed,
-)
-from tests.unit.core.verify.test_incidents import NO_CILIUM, REMOTE_FLANNEL
 from trialboot.core.facts import ApiServer, Unknown
 from trialboot.core.verify.facts import Gateway, Unit, UnitState
 from trialboot.core.verify.host_promises import HostMount

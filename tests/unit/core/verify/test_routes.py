@@ -10,6 +10,14 @@ from typing import Any
 
 import pytest
 
+from tests.unit.core.verify.node_changes import (
+    CHANGED,
+    ITS_LINK,
+    PASSING,
+    ignored,
+    reconfigured,
+    renamed,
+)
 from tests.unit.core.verify.nodes import (
     ALL,
     AWS,
@@ -28,14 +36,6 @@ from tests.unit.core.verify.nodes import (
 )
 from tests.unit.core.verify.samples import DHCP, INET6, KERNEL, route
 from tests.unit.core.verify.stories import SOUND, Story, expected, promise, same, told, worse
-from tests.unit.core.verify.test_false_alarms import (
-    CHANGED,
-    ITS_LINK,
-    PASSING,
-    ignored,
-    reconfigured,
-    renamed,
-)
 from trialboot.core.record import parse, plain
 from trialboot.core.verify.checks import network_checks
 from trialboot.core.verify.comparison import case_of

@@ -6,12 +6,12 @@ import pytest
 
 from tests.fakes.folder import folder_host, write
 from tests.fakes.lockserver import LockServer
-from tests.unit.cluster.test_node import condition_of
-from tests.unit.core.trial import test_machine as trials
-from tests.unit.core.trial.test_reboot import OUTLOOK
+from tests.unit.cluster.desired_states import condition_of
+from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.features.fleet.member_host import MINE, armed_host, configure
+from tests.unit.features.fleet.member_host import WAITING as ARMED
 from tests.unit.features.fleet.rules.samples import NEW, says
-from tests.unit.features.fleet.test_poll_worker import MINE, armed_host, configure
-from tests.unit.features.fleet.test_poll_worker import WAITING as ARMED
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.board import Asked, Membership, Waiting

@@ -7,9 +7,10 @@ import pytest
 
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.kube_answers import Refused, failure
+from tests.unit.features.fleet.board_requests import entry, read, sent
 from trialboot.cluster.api import Api, ConflictError
 from trialboot.core.errors import ClusterAwayError, RefusedError
-from trialboot.core.gate.board import Board, Candidate, Entry, Gate
+from trialboot.core.gate.board import Entry, Gate
 from trialboot.core.words import Said
 from trialboot.features.fleet import board_client as boards
 from trialboot.features.fleet.board_client import has_policies, read_board, write_entry
@@ -17,22 +18,7 @@ from trialboot.features.fleet.rules.messages import entry_text
 
 pytestmark = pytest.mark.usefixtures("compared")
 
-KERNEL = Candidate(parts=("kernel 6.12.1 #1 SMP",), like="3f9c0b1d22ae")
 MINE = "node.node-a"
-
-
-def entry(said: Said = Said.TRYING, node: str = "node-a", why: str = "") -> Entry:
-    return Entry(node=node, said=said, at="2026-12-18T18:31:10Z", candidate=KERNEL, why=why)
-
-
-def read(api: Api) -> Board:
-    board = read_board(api)
-    assert board is not None
-    return board
-
-
-def sent(server: ApiServer) -> list[tuple[str, int]]:
-    return [(request.method, request.status) for request in server.log]
 
 
 # Reading

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from tests.unit.cli.shell import Shell
 from tests.unit.features.fleet.rules.samples import NEW as KERNEL
-from tests.unit.report.test_state import NEW, state, trial
+from tests.unit.report.states import NEW, state, trial
 from trialboot.core.gate.board import Asked, Permission
 from trialboot.core.words import Answer, Phase
 from trialboot.writers import store

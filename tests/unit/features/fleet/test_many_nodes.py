@@ -11,7 +11,7 @@ from typing import Any
 
 from tests.fakes import kubelet
 from tests.fakes.apiserver import ApiServer
-from tests.unit.features.fleet.test_board_client import KERNEL, entry, read, sent
+from tests.unit.features.fleet.board_requests import KERNEL, entry, read, sent
 from trialboot.cluster.api import Api, ConflictError
 from trialboot.core.errors import ClusterError
 from trialboot.core.gate.board import Board, Entry

@@ -7,18 +7,25 @@ from pathlib import Path
 
 import pytest
 
-from tests.fakes import kubelet
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import NOON, folder_host, write
 from tests.fakes.lockserver import LockServer
 from tests.fakes.pki import PKI
-from tests.unit.core.trial import test_machine as trials
-from tests.unit.core.trial.test_reboot import OUTLOOK
+from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.features.fleet.member_host import (
+    ARMED,
+    MINE,
+    WAITING,
+    armed_host,
+    configure,
+    remembers,
+)
+from tests.unit.features.fleet.rules.own_entries import BLESSED
 from tests.unit.features.fleet.rules.samples import NEW, says
-from tests.unit.features.fleet.rules.test_own_entry import BLESSED
 from trialboot.core.errors import ClusterAwayError, HostError, RefusedError
 from trialboot.core.gate.board import Asked, Claim, Membership
-from trialboot.core.trial.values import Decision, Moment, Trial
+from trialboot.core.trial.values import Trial
 from trialboot.core.words import Answer, Said
 from trialboot.features.fleet import ask_worker, poll_worker
 from trialboot.features.fleet.rules.messages import entry_text, parse_board
@@ -29,35 +36,10 @@ from trialboot.writers import reboot_flag, store
 
 pytestmark = pytest.mark.usefixtures("compared")
 
-MINE = "node.node-a"
-ARMED = Moment(at="2026-01-01T00:00:00Z", boot=trials.HERE, text="armed")
-WAITING = replace(trials.WAITING, story=(ARMED,))
-
-
-def armed_host(tmp_path: Path, keys: PKI, server: ApiServer) -> Host:
-    """Give a node that is armed for the new kernel, and has looked at its next boot."""
-    server.add_board()
-    kubelet.install(tmp_path / "root", keys, server.url)
-    host = folder_host(tmp_path / "root")
-    write(host.root, "/proc/sys/kernel/random/boot_id", f"{trials.HERE}\n")
-    write(host.root, "/proc/uptime", "5000.00 9.00\n")
-    write(host.root, "/etc/machine-id", f"{'5' * 32}\n")
-    remembers(host, WAITING)
-    store.save(host, store.OUTLOOK, replace(OUTLOOK, parts=NEW.parts, like=NEW.like))
-    return host
-
 
 @pytest.fixture
 def host(tmp_path: Path, keys: PKI, server: ApiServer) -> Host:
     return armed_host(tmp_path, keys, server)
-
-
-def configure(host: Host, text: str = "") -> None:
-    write(host.root, "/etc/trialboot/trialboot.toml", f'mode = "armed"\n{text}\n')
-
-
-def remembers(host: Host, trial: Trial) -> None:
-    store.save_decision(host, Decision(trial=trial))
 
 
 def had_leave(host: Host) -> None:

@@ -7,13 +7,13 @@ from typing import Any
 
 import pytest
 
-from tests.unit.core.trial import test_machine as trials
-from tests.unit.core.trial.test_reboot import OUTLOOK
+from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.daemon.desk import Desk
+from tests.unit.features.fleet.rules.answers import GO, NO
 from tests.unit.features.fleet.rules.nodes import RECALLED
+from tests.unit.features.fleet.rules.own_entries import BLESSED, CLAIM
 from tests.unit.features.fleet.rules.samples import NEW, at
-from tests.unit.features.fleet.rules.test_own_entry import BLESSED, CLAIM
-from tests.unit.features.fleet.rules.test_poll import GO, NO
 from trialboot.config import Config, Fleet, Node
 from trialboot.core.errors import ClusterAwayError, RefusedError
 from trialboot.core.gate.board import Asked, Membership, Permission, Recall

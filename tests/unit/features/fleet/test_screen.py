@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, at, says
-from tests.unit.report.test_state import NEW, state, trial
+from tests.unit.report.states import NEW, state, trial
 from trialboot.core.gate.board import Asked, Candidate, Entry, Permission
 from trialboot.core.words import Answer, Phase, Said
 from trialboot.features.fleet.board_reports import shown_part

@@ -9,7 +9,7 @@ import pytest
 
 from tests.fakes.folder import NOON, folder_host, write
 from tests.fakes.lockserver import LockServer
-from tests.unit.core.trial.test_reboot import OUTLOOK
+from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.features.fleet.rules.nodes import BLESSED, WAITING
 from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.facts import BootId

@@ -11,7 +11,7 @@ from tests.fakes import kubelet
 from tests.fakes.apiserver import ApiServer
 from tests.fakes.folder import NOON, folder_host, write
 from tests.fakes.pki import PKI
-from tests.unit.core.trial.test_reboot import OUTLOOK
+from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, WAITING
 from tests.unit.features.fleet.rules.samples import NEW
 from trialboot.cluster.view import parse_pods

@@ -7,7 +7,8 @@ from typing import Final
 
 from tests.unit.cli.shell import Shell
 from tests.unit.core.trial.incident import BAD_BOOT, incident
-from tests.unit.features.history.rules import test_boots as stories
+from tests.unit.core.trial.samples import SOUND, WORSE
+from tests.unit.features.history.rules import stories
 from trialboot.core.facts import BootId
 from trialboot.features.history.command import history_lines
 from trialboot.features.history.history_file import HISTORY
@@ -58,7 +59,7 @@ def test_a_wide_terminal_shows_more_of_the_reason() -> None:
 
 
 def test_a_candidate_that_never_came_up_and_a_boot_that_got_worse() -> None:
-    node = stories.played(*stories.NEVER_CAME_UP, stories.WORSE, stories.SOUND)
+    node = stories.played(*stories.NEVER_CAME_UP, WORSE, SOUND)
     assert lines(node.history) == [
         "started UTC boot   kernel   took trial end       why",
         "2026-01-01  boot-b 6.1-good    -       recovered worse before: because worse",

@@ -7,7 +7,8 @@ from html.parser import HTMLParser
 import pytest
 
 from tests.unit.core.trial.incident import GOOD_BOOT, incident, worse
-from tests.unit.features.history.rules import test_boots as stories
+from tests.unit.core.trial.samples import GOOD
+from tests.unit.features.history.rules import stories
 from trialboot import __version__
 from trialboot.core.nextboot.change import Change
 from trialboot.core.trial.events import Judgement
@@ -161,7 +162,7 @@ def test_numbers_do_not_touch_each_other_however_long_the_story_is() -> None:
 
 
 def test_a_boot_that_has_no_entry_is_drawn_where_it_was() -> None:
-    node = stories.played(*stories.ARMED, stories.GOOD)
+    node = stories.played(*stories.ARMED, GOOD)
     assert [past.end for past in node.history] == [End.SOUND, End.CONDEMNED]
     rows = ["6.1-good: sound", "6.1-new: failed", "the boot after it"]
     assert [text for text in page_of(node.history).texts if text in rows] == rows

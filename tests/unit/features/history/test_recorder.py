@@ -8,8 +8,7 @@ import pytest
 
 from tests.fakes.folder import folder_host, write
 from tests.unit.core.trial.incident import BACK_BOOT, GOOD_BOOT, OUTLOOK, TRIAL, incident
-from tests.unit.core.trial.test_counters import BLESSING, ON_TRIAL
-from tests.unit.core.trial.test_machine import ARMED, UNKEPT
+from tests.unit.core.trial.samples import ARMED, BLESSING, ON_TRIAL, UNKEPT
 from trialboot.core.trial.downtime import Absence
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.values import Decision

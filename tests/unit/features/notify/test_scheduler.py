@@ -1,30 +1,23 @@
 """What happens in a trial is queued for the operator's programs, until each has heard it."""
 
-import json
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from tests.unit.core.trial.test_machine import GOOD, NEW
+from tests.unit.core.trial.samples import GOOD, NEW
 from tests.unit.daemon.desk import Desk
+from tests.unit.features.notify.queued import waiting
 from trialboot.core.errors import HostError
 from trialboot.core.trial.actions import Action, PinKnownGood
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.core.words import Phase
 from trialboot.features.notify.queue import BESIDE, FOLDER
 from trialboot.features.notify.scheduler import BEFORE_REBOOT, FIRST_PAUSE, LONGEST_PAUSE, Notices
-from trialboot.host.door import Host
 
 STEADY = Trial(known_good=GOOD.boot_set, pinned=True)
 TRIAL = replace(STEADY, phase=Phase.TRIAL, candidate=NEW)
 BLESSED = replace(STEADY, known_good=NEW.boot_set)
-
-
-def waiting(host: Host) -> list[str]:
-    """Give the events that are still to be told."""
-    files = sorted(host.path(FOLDER).glob("*.json"))
-    return [json.loads(file.read_text())["value"]["notification"]["event"] for file in files]
 
 
 class NoticeDesk(Desk):

@@ -6,7 +6,7 @@ from datetime import datetime, timedelta, timezone
 
 import pytest
 
-from tests.unit.readers.test_operator_programs import NOTIFY, operator_program
+from tests.unit.readers.operator_programs import NOTIFY, operator_program
 from trialboot.core.errors import HostError
 from trialboot.features.notify import queue, worker
 from trialboot.features.notify.rules.notification import Delivery, Notification, NotifiedEvent

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from tests.fakes.folder import write
+from tests.unit.cli.package_run import PACKAGE_RUN, seen
 from tests.unit.cli.shell import Shell
-from tests.unit.cli.test_refresh import PACKAGE_RUN, seen
 from tests.unit.report.shown import lines_of
 from trialboot.core.boot_set import Fingerprint
 from trialboot.core.errors import HostError

@@ -8,12 +8,12 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import write
+from tests.unit.readers.cni.samples import CALICO
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.facts import CniConfiguration
 from trialboot.host.door import Host
 from trialboot.readers.cni.configuration import parse_configuration, read_configuration
 
-CALICO = b'{"name": "k8s", "plugins": [{"type": "calico"}, {"type": "portmap"}]}'
 SINGLE = b'{"cniVersion": "0.3.1", "name": "cilium", "type": "cilium-cni"}'
 FOLDER = "/etc/cni/net.d"
 K3S = "/var/lib/rancher/k3s/agent/etc/cni/net.d"

@@ -6,14 +6,10 @@ from typing import Any
 
 import pytest
 
-from tests.unit.readers.cni.nodes import BEGAN, NOW
+from tests.unit.readers.cni.samples import BOOT
 from trialboot.core.errors import HostError
 from trialboot.host.door import Host
 from trialboot.readers.cni.logs import parse_refusals, read_splats
-from trialboot.readers.cni.pods import ThisBoot
-
-BOOT = ThisBoot(began=BEGAN, now=NOW.timestamp())
-"""2024-05-01, 09:50 to 10:00 UTC."""
 
 
 @pytest.mark.parametrize(

@@ -3,7 +3,7 @@
 from dataclasses import replace
 from typing import Any
 
-from tests.unit.core.trial import test_machine as trials
+from tests.unit.core.trial import samples as trials
 from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.gate.board import Claim
 from trialboot.core.trial.events import Recalled

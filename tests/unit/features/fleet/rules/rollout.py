@@ -13,7 +13,7 @@ from enum import IntEnum, auto
 from functools import cache
 from typing import Final, NamedTuple, TypeAlias
 
-from tests.unit.core.trial import test_machine as trials
+from tests.unit.core.trial import samples as trials
 from tests.unit.features.fleet.rules.samples import FIRMWARE, NEW, at
 from trialboot.core.gate.board import Board, Candidate, Claim, Entry, Permission, Rules
 from trialboot.core.trial.values import Trial

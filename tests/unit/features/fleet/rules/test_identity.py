@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.nextboot.test_compare import BEFORE, NEXT, TREE, USE
+from tests.unit.core.nextboot.snapshots import BEFORE, NEXT, TREE, USE
 from tests.unit.core.verify.samples import contract
 from trialboot.core.facts import Package, Unknown
 from trialboot.core.file_tree import Tree

@@ -7,11 +7,21 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.trial import test_machine as trials
-from tests.unit.core.trial.test_reboot import OUTLOOK
+from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.features.fleet.rules.own_entries import (
+    BLESSED,
+    BROKEN,
+    CLAIM,
+    SOUND,
+    TRYING,
+    mine,
+    others,
+    soaking,
+)
 from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, at, board, says
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.gate.board import ANY, ENOUGH, Board, Candidate, Claim, Entry, Gate, Rules
+from trialboot.core.gate.board import ANY, Board, Candidate, Claim, Entry, Gate, Rules
 from trialboot.core.trial.events import Retried, RolledBack
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.outlook import Outlook
@@ -29,24 +39,9 @@ from trialboot.features.fleet.rules.own_entry import (
 )
 from trialboot.features.rehearsal.rules.result import LostProgram, Rehearsal, rows_of
 
-CLAIM = Claim(fingerprint=trials.NEW.boot_set.fingerprint, candidate=NEW, at=at(10))
-
-
-def mine(said: Said, minute: int = 0, *parts: str) -> Entry:
-    """Give what this node says of the candidate that had permission."""
-    return replace(says("me", said, minute, *parts), boot_set=shown(CLAIM.fingerprint))
-
-
-def soaking(minute: int) -> Entry:
-    return replace(mine(Said.SOUND, minute), soaking=True)
-
-
-TRYING, SOUND = mine(Said.TRYING, 10), mine(Said.SOUND, 20)
 BAD = replace(mine(Said.WORSE), why="bad")
 """As `trials.condemned` has it."""
-BLESSED = replace(trials.BLESSED, judged=trials.SOUND)
 BLIND = trials.BLIND
-BROKEN = replace(trials.BLESSED, judged=trials.WORSE)
 
 
 def say(
@@ -59,10 +54,6 @@ def say(
 ) -> Entry | None:
     this = ThisNode(node="me", trial=trial, claim=claim, wanted=wanted)
     return own_entry(board(*entries, rules=rules), this, now=at(minute))
-
-
-def others(said: Said, count: int = ENOUGH) -> list[Entry]:
-    return [says(f"{n}", said) for n in range(count)]
 
 
 # --- trying -------------------------------------------------------------------------------------

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.trial import test_machine as trials
-from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, at, board, says
-from tests.unit.features.fleet.rules.test_own_entry import (
+from tests.unit.core.trial import samples as trials
+from tests.unit.features.fleet.rules.answers import GO, NO
+from tests.unit.features.fleet.rules.own_entries import (
     BLESSED,
     BROKEN,
     CLAIM,
@@ -15,6 +15,7 @@ from tests.unit.features.fleet.rules.test_own_entry import (
     others,
     soaking,
 )
+from tests.unit.features.fleet.rules.samples import FIRMWARE, KERNEL, NEW, at, board, says
 from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import why_no_permission
 from trialboot.core.gate.board import Asked, Board, Entry, Permission, Rules
@@ -197,12 +198,6 @@ def test_before_the_trial_knows_this_boot_it_is_not_known_what_runs() -> None:
 
 # --- the law of the reboot ----------------------------------------------------------------------
 
-GO = Asked(
-    at=at(1),
-    permission=Permission(answer=Answer.GO, why="this node tries it first"),
-    fingerprint=trials.NEW.boot_set.fingerprint,
-)
-NO = replace(GO, permission=Permission(answer=Answer.WAIT, why="worker-1 tries it first"))
 NOT_YET = "the fleet has not been asked yet whether it may be tried"
 
 

@@ -5,10 +5,10 @@ from datetime import datetime, timedelta, timezone
 
 import pytest
 
-from tests.unit.core.trial import test_machine as trials
+from tests.unit.core.trial import samples as trials
+from tests.unit.features.fleet.rules.answers import GO, NO
+from tests.unit.features.fleet.rules.own_entries import BLESSED, CLAIM
 from tests.unit.features.fleet.rules.samples import NEW, at
-from tests.unit.features.fleet.rules.test_own_entry import BLESSED, CLAIM
-from tests.unit.features.fleet.rules.test_poll import GO, NO
 from trialboot.core.gate.board import Claim, Membership, Permission
 from trialboot.core.trial.values import Choice, Trial
 from trialboot.core.verify.verdict import Verdict

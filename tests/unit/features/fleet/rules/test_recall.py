@@ -2,8 +2,8 @@
 
 from dataclasses import replace
 
-from tests.unit.core.trial import test_machine as trials
-from tests.unit.core.trial.test_reboot import OUTLOOK
+from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.outlooks import OUTLOOK
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, RECALLED, this_node
 from tests.unit.features.fleet.rules.samples import KERNEL, NEW, at, board
 from trialboot.core.gate.armed import why_no_permission

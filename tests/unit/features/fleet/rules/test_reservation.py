@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from tests.unit.core.trial import test_machine as trials
+from tests.unit.core.trial import samples as trials
 from tests.unit.features.fleet.rules.nodes import BLESSED, CLAIM, WAITING, waiting_node
 from tests.unit.features.fleet.rules.samples import NEW, at, board, says
 from trialboot.core.facts import BootId

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.unit.core.trial.test_machine import HERE
+from tests.unit.core.trial.samples import HERE
 from tests.unit.core.verify.mutants import mutants_of
 from tests.unit.features.fleet.rules import rollout
 from tests.unit.features.fleet.rules.rollout import (

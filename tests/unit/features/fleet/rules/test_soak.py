@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.trial import test_machine as trials
+from tests.unit.core.trial import samples as trials
 from tests.unit.features.fleet.rules.nodes import (
     BLESSED,
     CLAIM,

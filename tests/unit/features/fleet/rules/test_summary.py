@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.unit.core.trial import test_machine as trials
-from tests.unit.core.trial.test_reboot import HELD, OUTLOOK
+from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.outlooks import HELD, OUTLOOK
 from tests.unit.features.fleet.rules.nodes import BLESSED, CRASHED, RECALLED, RECOVERED, WAITING
 from tests.unit.features.fleet.rules.samples import NEW, at
 from trialboot.core.facts import Unknown

@@ -14,18 +14,27 @@ from tests.unit.core.trial.incident import (
     incident,
     worse,
 )
-from tests.unit.core.trial.test_machine import GOOD, NEW, SOUND, UNSURE, WORSE
+from tests.unit.core.trial.samples import GOOD, NEW, SOUND, UNSURE, WORSE
+from tests.unit.features.history.rules.stories import (
+    ARMED,
+    NEVER_CAME_UP,
+    ON_TRIAL,
+    STORIES,
+    A,
+    B,
+    C,
+    at,
+    played,
+)
 from trialboot.core.facts import BootId, Unknown
-from trialboot.core.trial.events import Booted, Event, KeepFailed, Seen
+from trialboot.core.trial.events import Booted, Event
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import (
     NO_BOOT,
-    Choice,
     Condemned,
     Drilled,
     Failure,
     Moment,
-    Policy,
     Trial,
 )
 from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
@@ -40,70 +49,6 @@ from trialboot.features.history.rules.boots import (
     merged,
     remember,
 )
-
-A, B, C, D = map(BootId, ("boot-a", "boot-b", "boot-c", "boot-d"))
-
-
-def at(minute: int) -> str:
-    return f"2026-01-01T00:{minute:02}:00Z"
-
-
-def played(*steps: Choice | Verdict | Policy | Event) -> Node:
-    """Play a node, a minute a step: boot sets are booted, verdicts given, and events told."""
-    node, boots = Node(), iter((A, B, C, D))
-    for minute, now in enumerate(steps, 1):
-        match now:
-            case Choice():
-                node.start(next(boots), now, at(minute))
-            case Verdict():
-                node.judge(now, at(minute), 100.0 if node.boot == A else None)
-            case Policy():
-                node.policy = now
-            case _:
-                node.tell(replace(now, at=at(minute)))
-    return node
-
-
-ARMED = (GOOD, SOUND, Seen(at="", wanted=NEW))
-ON_TRIAL = (*ARMED, NEW)
-BLESSED, FAILED = (*ON_TRIAL, SOUND), (*ON_TRIAL, WORSE)
-RECOVERED, STRANDED = (*FAILED, GOOD, SOUND), (*FAILED, GOOD, WORSE)
-NEVER_CAME_UP = (*ARMED, GOOD, SOUND)
-NO_ROOM = KeepFailed(at="", boot=B, why="no room")
-STORIES = {
-    "a boot without a verdict is not told": ((GOOD,), ""),
-    "the next boot is armed": (ARMED, "a sound"),
-    "a trial is told from its start": (ON_TRIAL, "a sound, b on trial"),
-    "a sound candidate is blessed": (BLESSED, "a sound, b blessed"),
-    "what comes later does not change how a trial ended": (
-        (*BLESSED, WORSE),
-        "a sound, b blessed",
-    ),
-    "a sound candidate has no room": ((*BLESSED, NO_ROOM), "a sound, b not kept"),
-    "a verdict is unsure": ((*ON_TRIAL, UNSURE), "a sound, b unsure"),
-    "a candidate is worse": (FAILED, "a sound, b condemned"),
-    "the known-good is proven after a rollback": (
-        (*RECOVERED, WORSE),
-        "a sound, b condemned, c recovered",
-    ),
-    "the boot after a recovery is an ordinary one": (
-        (*RECOVERED, GOOD, SOUND),
-        "a sound, b condemned, c recovered, d sound",
-    ),
-    "the known-good is not proven yet": (
-        (*FAILED, GOOD, UNSURE),
-        "a sound, b condemned, c unsure",
-    ),
-    "the known-good fails too": (STRANDED, "a sound, b condemned, c stranded"),
-    "somebody repairs a stranded node": ((*STRANDED, SOUND), "a sound, b condemned, c recovered"),
-    "a candidate never comes up": (NEVER_CAME_UP, "a sound, - condemned, b recovered"),
-    "a candidate goes down before it is proven": ((*ON_TRIAL, GOOD), "a sound, b condemned"),
-    "a candidate is booted once more": ((*ON_TRIAL, NEW), "a sound, b cut short, c on trial"),
-    "observe mode ends a trial": (
-        (*ON_TRIAL, Policy(armed=False), ARMED[-1]),
-        "a sound, b cut short",
-    ),
-}
 
 
 def ends(node: Node) -> str:

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.core.trial.incident import incident
-from tests.unit.features.history.rules.test_boots import STORIES, played
+from tests.unit.features.history.rules.stories import STORIES, played
 from trialboot.core.facts import BootId
 from trialboot.core.trial.events import Judgement
 from trialboot.core.verify.verdict import Verdict

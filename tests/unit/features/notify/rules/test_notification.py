@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.unit.core.trial.test_machine import (
+from tests.unit.core.trial.samples import (
     ARMED,
     AT,
     BACK,
@@ -29,13 +29,13 @@ from tests.unit.core.trial.test_machine import (
     judged,
     seen,
 )
+from tests.unit.features.notify.rules.verdicts import SOUND, UNSURE, WORSE
 from trialboot.core.facts import BootId
 from trialboot.core.trial.actions import Keep, PinKnownGood, Reboot
 from trialboot.core.trial.events import FALLBACK, Blessed, RolledBack
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.values import Decision, Drill, Failure, Trial
-from trialboot.core.verify.verdict import Verdict
-from trialboot.core.words import Outcome, Phase
+from trialboot.core.words import Phase
 from trialboot.features.notify.rules.events import is_alarmed, notifications
 from trialboot.features.notify.rules.notification import (
     Known,
@@ -45,9 +45,6 @@ from trialboot.features.notify.rules.notification import (
     line_of,
 )
 
-SOUND, WORSE, UNSURE = (
-    Verdict(outcome=outcome, reasons=("no route", "no rule")) for outcome in Outcome
-)
 FAILED = replace(condemned(NEW), why="no eBPF", reasons=("no eBPF on eth0", "no eBPF on lxc*"))
 FORGOTTEN = replace(BACK, condemned=(FAILED,), boot=LATER)
 PROVEN = replace(FORGOTTEN, phase=Phase.RECOVERED)

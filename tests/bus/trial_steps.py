@@ -1,0 +1,42 @@
+"""Brings the daemon on the private bus into a trial, and reads what it has left to do."""
+
+from dataclasses import replace
+from typing import Any
+
+from tests.bus.conftest import (
+    APT,
+    BOOT,
+    GOOD,
+    NEW,
+    Machine,
+    judgement,
+    outlook,
+    wait_for,
+)
+from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.words import Outcome, Phase
+
+EARNED = Trial(known_good=GOOD.boot_set, pinned=True)
+
+
+def todo(call: dict[str, Any]) -> list[str]:
+    """Name the actions that were on disk when a call was made."""
+    return [action["is"] for action in call["decision"]["todo"]]
+
+
+def on_trial(machine: Machine, outcome: Outcome) -> None:
+    """Have the candidate of an armed trial run now, and be judged."""
+    machine.remembers(Decision(trial=replace(EARNED, phase=Phase.ARMED, candidate=NEW)))
+    machine.script(snapshot=[outlook(NEW, NEW)], verify=[judgement(outcome, "eBPF is missing")])
+
+
+def note(machine: Machine, at: int, event: str, *plan: str) -> None:
+    """Leave a note as the hooks do, and wait until the daemon has taken it."""
+    file = f"/var/lib/trialboot/spool/{at:013}-{at}-{event}.ev"
+    packages = "".join(f"pkg={line}\n" for line in plan)
+    chain = f"chain=900:sh {APT}:apt-get"
+    machine.write(
+        file, f"event={event}\nup={at}.00\nboot={BOOT}\npid={at}\n{chain}\n{packages}end\n"
+    )
+    wait_for("the note to be taken", lambda: not machine.host.exists(file))
+    machine.ask("Status")

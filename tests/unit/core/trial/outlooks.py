@@ -1,0 +1,36 @@
+"""Outlooks of a host whose next boot has a new kernel."""
+
+from dataclasses import replace
+
+from tests.unit.core.trial.samples import (
+    BLIND,
+    GOOD,
+    NEW,
+    STEADY,
+)
+from trialboot.core.facts import BootId
+from trialboot.core.nextboot.change import Change, Kind
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.values import Hold
+from trialboot.core.words import Area, Risk
+
+ROW = Change(
+    kind=Kind.KERNEL_SWITCHED,
+    area=Area.KERNEL,
+    subject="release",
+    before="a",
+    after="b",
+    risk=Risk.CAUTION,
+)
+OUTLOOK = Outlook(
+    taken_at="",
+    boot=BootId("b"),
+    running=GOOD,
+    wanted=NEW,
+    next_entry=NEW.entry,
+    once_pending=False,
+    changes=(ROW,),
+    sentence="",
+    protection=BLIND,
+)
+HELD = replace(STEADY, hold=Hold(at="", why="freeze"))

@@ -1,0 +1,155 @@
+"""Trials in each phase, the events that move them, and readers of what a step decides."""
+
+from dataclasses import replace
+from typing import NamedTuple
+
+from tests.unit.core.verify.samples import boot_set
+from trialboot.core.facts import BootId, EntryId, Unknown
+from trialboot.core.trial.actions import (
+    Action,
+    BootOnce,
+    ForgetOnce,
+    GiveUp,
+    Keep,
+    PinKnownGood,
+    Reboot,
+    Repair,
+    Secure,
+    Tell,
+    Unpin,
+)
+from trialboot.core.trial.events import (
+    NOT_LOOKED_AT,
+    Booted,
+    Event,
+    Judgement,
+    KeepFailed,
+    Retried,
+    Seen,
+    UnknownForLong,
+)
+from trialboot.core.trial.machine import step
+from trialboot.core.trial.values import (
+    Choice,
+    Condemned,
+    Decision,
+    Policy,
+    Refused,
+    Trial,
+)
+from trialboot.core.verify.verdict import Verdict
+from trialboot.core.words import Outcome, Phase
+
+AT = "2026-01-01T00:00:00Z"
+HERE, LATER = BootId("boot-here-now"), BootId("boot-later-on")
+ARMED, OBSERVE = Policy(armed=True, cordon_at_rest=True), Policy()
+BLIND = Unknown("no permission")
+
+
+def choice(name: str, entry: str = "", summary: str = "", *objections: str) -> Choice:
+    return Choice(
+        entry=EntryId(entry or name),
+        boot_set=boot_set(name),
+        summary=summary,
+        objections=objections,
+    )
+
+
+GOOD, NEW, OTHER, THIRD = choice("good"), choice("new"), choice("other"), choice("third")
+LACKING = choice("new", "", "", "ice is missing")
+SOUND, WORSE, UNSURE = (
+    Verdict(outcome=outcome, reasons=(f"because {outcome}",)) for outcome in Outcome
+)
+
+
+def condemned(what: Choice) -> Condemned:
+    return Condemned(
+        fingerprint=what.boot_set.fingerprint, release=what.boot_set.release, why="bad", at=AT
+    )
+
+
+FRESH = Trial(boot=HERE, running=GOOD)
+STEADY = Trial(boot=HERE, running=GOOD, known_good=GOOD.boot_set, pinned=True)
+WAITING = replace(STEADY, phase=Phase.ARMED, candidate=NEW)
+TRYING = replace(WAITING, phase=Phase.TRIAL, running=NEW)
+BACK = replace(WAITING, phase=Phase.CONDEMNED, condemned=(condemned(NEW),))
+LEAVING = replace(BACK, running=NEW)
+RECOVERED = replace(BACK, phase=Phase.RECOVERED)
+BLESSED = replace(STEADY, running=NEW, known_good=NEW.boot_set, previous=GOOD.boot_set)
+STRANDED = replace(BACK, phase=Phase.STRANDED)
+REFUSED = Refused(
+    fingerprint=NEW.boot_set.fingerprint,
+    release=NEW.boot_set.release,
+    objections=LACKING.objections,
+    at=AT,
+)
+
+
+def booted(
+    running: Choice | Unknown, boot: BootId = LATER, *, pending: bool = False, instead: str = ""
+) -> Booted:
+    return Booted(at=AT, boot=boot, running=running, once_pending=pending, instead=instead)
+
+
+def seen(wanted: Choice | Unknown, once: Choice | Unknown | None = NOT_LOOKED_AT) -> Seen:
+    return Seen(at=AT, wanted=wanted, once=once)
+
+
+def judged(verdict: Verdict, boot: BootId = HERE) -> Judgement:
+    return Judgement(at=AT, boot=boot, verdict=verdict)
+
+
+UNKEPT = KeepFailed(at=AT, boot=HERE, why="needs 90 MiB, /boot has 3 MiB free")
+RETRY = Retried(at=AT)
+HELD = replace(STEADY, next_unknown="no permission")
+TOO_LONG = UnknownForLong(at=AT)
+GIVEN_BACK = "ForgetOnce, Unpin, uncordon"
+PIN_AND_TRY = "PinKnownGood good, Keep new, BootOnce new"
+
+
+def words(action: Action) -> str:
+    match action:
+        case Tell(desired=desired):
+            return "cordon" if desired.cordoned else "uncordon"
+        case (
+            Keep(boot_set=kept)
+            | PinKnownGood(boot_set=kept)
+            | Repair(boot_set=kept)
+            | Secure(boot_set=kept)
+            | GiveUp(boot_set=kept)
+        ):
+            return f"{type(action).__name__} {kept.kernel}"
+        case BootOnce(entry=entry):
+            return f"BootOnce {entry}"
+        case Reboot(leaving=leaving):
+            return f"Reboot {leaving}"
+        case ForgetOnce(spent=True):
+            return "ForgetOnce spent"
+        case ForgetOnce() | Unpin():
+            return type(action).__name__
+
+
+def todo_of(decision: Decision) -> str:
+    return ", ".join(map(words, decision.todo))
+
+
+def outcome(trial: Trial, event: Event, policy: Policy = ARMED) -> str:
+    """Tell the phase after an event, and what is done for it."""
+    decision = step(trial, event, policy)
+    return ": ".join(filter(None, (decision.trial.phase, todo_of(decision))))
+
+
+def last_line(decision: Decision) -> str:
+    return decision.trial.story[-1].text
+
+
+class Case(NamedTuple):
+    """A trial, what happens to it, and the `outcome`."""
+
+    trial: Trial
+    event: Event
+    end: str
+
+
+ON_TRIAL = Decision(trial=TRYING)
+BLESSING = step(TRYING, judged(SOUND), ARMED)

@@ -1,0 +1,23 @@
+"""Entries of the board, and the requests that read and write them."""
+
+from tests.fakes.apiserver import ApiServer
+from trialboot.cluster.api import Api
+from trialboot.core.gate.board import Board, Candidate, Entry
+from trialboot.core.words import Said
+from trialboot.features.fleet.board_client import read_board
+
+KERNEL = Candidate(parts=("kernel 6.12.1 #1 SMP",), like="3f9c0b1d22ae")
+
+
+def entry(said: Said = Said.TRYING, node: str = "node-a", why: str = "") -> Entry:
+    return Entry(node=node, said=said, at="2026-12-18T18:31:10Z", candidate=KERNEL, why=why)
+
+
+def read(api: Api) -> Board:
+    board = read_board(api)
+    assert board is not None
+    return board
+
+
+def sent(server: ApiServer) -> list[tuple[str, int]]:
+    return [(request.method, request.status) for request in server.log]

@@ -1,0 +1,40 @@
+"""An armed host that is a member of a fleet."""
+
+from dataclasses import replace
+from pathlib import Path
+
+from tests.fakes import kubelet
+from tests.fakes.apiserver import ApiServer
+from tests.fakes.folder import folder_host, write
+from tests.fakes.pki import PKI
+from tests.unit.core.trial import samples as trials
+from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.features.fleet.rules.samples import NEW
+from trialboot.core.trial.values import Decision, Moment, Trial
+from trialboot.host.door import Host
+from trialboot.writers import store
+
+MINE = "node.node-a"
+ARMED = Moment(at="2026-01-01T00:00:00Z", boot=trials.HERE, text="armed")
+WAITING = replace(trials.WAITING, story=(ARMED,))
+
+
+def armed_host(tmp_path: Path, keys: PKI, server: ApiServer) -> Host:
+    """Give a node that is armed for the new kernel, and has looked at its next boot."""
+    server.add_board()
+    kubelet.install(tmp_path / "root", keys, server.url)
+    host = folder_host(tmp_path / "root")
+    write(host.root, "/proc/sys/kernel/random/boot_id", f"{trials.HERE}\n")
+    write(host.root, "/proc/uptime", "5000.00 9.00\n")
+    write(host.root, "/etc/machine-id", f"{'5' * 32}\n")
+    remembers(host, WAITING)
+    store.save(host, store.OUTLOOK, replace(OUTLOOK, parts=NEW.parts, like=NEW.like))
+    return host
+
+
+def configure(host: Host, text: str = "") -> None:
+    write(host.root, "/etc/trialboot/trialboot.toml", f'mode = "armed"\n{text}\n')
+
+
+def remembers(host: Host, trial: Trial) -> None:
+    store.save_decision(host, Decision(trial=trial))

@@ -1,0 +1,15 @@
+"""The fleet's answers to a node that asks to try its candidate."""
+
+from dataclasses import replace
+
+from tests.unit.core.trial import samples as trials
+from tests.unit.features.fleet.rules.samples import at
+from trialboot.core.gate.board import Asked, Permission
+from trialboot.core.words import Answer
+
+GO = Asked(
+    at=at(1),
+    permission=Permission(answer=Answer.GO, why="this node tries it first"),
+    fingerprint=trials.NEW.boot_set.fingerprint,
+)
+NO = replace(GO, permission=Permission(answer=Answer.WAIT, why="worker-1 tries it first"))

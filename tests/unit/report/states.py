@@ -1,0 +1,139 @@
+"""Trials and outlooks, and the states that the commands show for them."""
+
+import json
+from dataclasses import replace
+from typing import Any, Final
+
+from tests.unit.core.verify.samples import boot_set
+from trialboot.core.facts import BootId, EntryId
+from trialboot.core.nextboot.change import Change
+from trialboot.core.packages.transaction import State, Transaction
+from trialboot.core.protection import Protection
+from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.values import Choice, Condemned, Moment, Refused, Trial
+from trialboot.core.verify.verdict import Check, CheckAnswer, Verdict
+from trialboot.core.words import (
+    WAITS_FOR_CONTRACT,
+    Area,
+    Level,
+    Outcome,
+    Phase,
+    Risk,
+    shown,
+)
+from trialboot.report import state as report
+
+AT: Final = "2026-01-01T00:00:00Z"
+GOOD, NEW = (
+    Choice(entry=EntryId(f"entry-{name}"), boot_set=boot_set(name)) for name in ("good", "new")
+)
+GOOD_SHOWN: Final = f"{GOOD.boot_set.release} ({shown(GOOD.boot_set.fingerprint)})"
+SENTENCE: Final = "The next boot switches the kernel 6.1-good → 6.1-new."
+PROVEN: Final = Verdict(
+    outcome=Outcome.SOUND,
+    reasons=("all 2 checks passed",),
+    checks=(
+        Check(name="roles", answer=CheckAnswer.PASS),
+        Check(name="pods", answer=CheckAnswer.NO_VERDICT),
+    ),
+    notes=("new link eth1",),
+)
+WORSE: Final = Verdict(outcome=Outcome.WORSE, reasons=("eBPF a is missing", "route b is gone"))
+WHOSE: Final = "cordoned by kubectl-cordon; «kubectl uncordon node-a» ends that"
+WISH: Final = DesiredState(
+    cordoned=True, reason="R", message="m", condition="False", boot="b", at=AT
+)
+
+
+def outlook(*rows: Change, **other: Any) -> Outlook:
+    parts: dict[str, Any] = {
+        "taken_at": AT,
+        "boot": BootId("boot-1"),
+        "running": GOOD,
+        "wanted": replace(NEW, summary=SENTENCE),
+        "next_entry": EntryId("trialboot-known-good"),
+        "once_pending": False,
+        "changes": rows or (change(Area.KERNEL, "release", "6.1-good", "6.1-new"),),
+        "sentence": SENTENCE,
+        "protection": Protection(level=Level.PANIC_ONLY, reasons=("no watchdog",), notes=("n",)),
+    }
+    return Outlook(**{**parts, **other})
+
+
+def change(  # noqa: PLR0917  the columns of a row have one order
+    area: Area, subject: str, before: str, after: str, risk: Risk = Risk.CAUTION, why: str = ""
+) -> Change:
+    return Change(area=area, subject=subject, before=before, after=after, risk=risk, why=why)
+
+
+REFUSED: Final = Refused(
+    fingerprint=NEW.boot_set.fingerprint,
+    release="6.1-new",
+    objections=("ice is missing", "vxlan is missing"),
+    at=AT,
+)
+
+
+def trial(phase: Phase, **other: Any) -> Trial:
+    parts: dict[str, Any] = {
+        "phase": phase,
+        "known_good": GOOD.boot_set,
+        "pinned": True,
+        "boot": BootId("boot-1"),
+        "running": GOOD,
+        "story": told("armed: a new kernel"),
+    }
+    return Trial(**{**parts, **other})
+
+
+def told(*texts: str) -> tuple[Moment, ...]:
+    return tuple(Moment(at=AT, boot=BootId("boot-1"), text=text) for text in texts)
+
+
+def condemned(*reasons: str) -> tuple[Condemned, ...]:
+    print_of = NEW.boot_set.fingerprint
+    why = "verdict worse: eBPF a is missing"
+    return (Condemned(fingerprint=print_of, release="6.1-new", why=why, at=AT, reasons=reasons),)
+
+
+def view(made: Trial, **other: Any) -> report.View:
+    parts: dict[str, Any] = {
+        "at": AT,
+        "mode": "armed",
+        "trial": made,
+        "outlook": outlook(),
+        "desires_cordon": False,
+        "delivered": None,
+        "waiting": False,
+        "trouble": (),
+        "counters": {"blessed": 1},
+    }
+    return report.View(**{**parts, **other})
+
+
+def state(made: Trial, **other: Any) -> dict[str, Any]:
+    """Give the state as a reader of the file has it."""
+    found: dict[str, Any] = json.loads(json.dumps(report.state_of(view(made, **other))))
+    return found
+
+
+def full_state() -> dict[str, Any]:
+    made = trial(
+        Phase.RECOVERED,
+        candidate=NEW,
+        condemned=condemned("r"),
+        judged=PROVEN,
+        refused=REFUSED,
+    )
+    run = Transaction(key="k", manager="apt", boot="b", opened_at=1.0, state=State.CLOSED)
+    return state(made, transactions=(run,))
+
+
+UNTIL = "until 12:05 UTC at least"
+WAITING = trial(
+    Phase.STEADY,
+    refused=replace(
+        REFUSED, objections=(), obstacles=(f"{WAITS_FOR_CONTRACT} {UNTIL}: w",), at=AT
+    ),
+)
