@@ -31,7 +31,7 @@ from trialboot.loaders import menu_files as bootmenu
 from trialboot.loaders.one_shots.kexec import Kexec
 from trialboot.nextboot.boot_marks import read_foretold
 from trialboot.nextboot.detail import NextBootContext, module_files, read_detail, read_kept
-from trialboot.nextboot.snapshot import known, try_read
+from trialboot.nextboot.read_errors import known, try_read
 from trialboot.nextboot.way_back import lost_partition
 from trialboot.readers.kernel import parse_build
 from trialboot.writers import store

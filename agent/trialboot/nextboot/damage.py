@@ -15,7 +15,7 @@ from trialboot.host.door import Host
 from trialboot.host.hashes import cached_sha256, is_module, read_tree
 from trialboot.loaders import own_entry
 from trialboot.nextboot.detail import NextBootContext, read_kept
-from trialboot.nextboot.snapshot import known, try_read
+from trialboot.nextboot.read_errors import known, try_read
 from trialboot.nextboot.way_back import lost_partition
 from trialboot.writers.vault import (
     fips,

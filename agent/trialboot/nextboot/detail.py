@@ -17,8 +17,8 @@ from trialboot.host.door import Host
 from trialboot.host.hashes import MODULE_ENDINGS, Cache, Links, cached_sha256, read_tree
 from trialboot.host.module_links import with_linked
 from trialboot.loaders import menu_files as bootmenu
-from trialboot.nextboot.snapshot import known, read_firmware, try_read
-from trialboot.readers import initrd, kernel, kernel_files, modules
+from trialboot.nextboot.read_errors import known, try_read
+from trialboot.readers import firmware_files, initrd, kernel, kernel_files, modules
 from trialboot.writers.vault import boot_sets, layout, linked_modules, parts
 
 
@@ -83,7 +83,7 @@ def read_boot_set(source: HashedFiles, entry: MenuEntry) -> BootSet | Unknown:
     """Return the boot set that a menu entry would load now."""
 
     def read() -> BootSet:
-        firmware = read_firmware(source.host, source.cache, source.links)
+        firmware = firmware_files.read_firmware(source.host, source.cache, source.links)
         return _read_loaded(source, entry, firmware).boot_set
 
     return try_read(read)

@@ -46,7 +46,7 @@ from trialboot.nextboot.damage import find_crowding, find_damage, find_lack
 from trialboot.nextboot.detail import NextBootContext, read_detail, read_kept
 from trialboot.nextboot.kept_boots import read_kept_boots
 from trialboot.nextboot.last_start import read_last_start
-from trialboot.nextboot.snapshot import known, try_read
+from trialboot.nextboot.read_errors import known, try_read
 from trialboot.nextboot.started_programs import read_signed_kernels, read_started_programs
 from trialboot.nextboot.used_modules import read_used_modules
 from trialboot.nextboot.waiting import is_waiting

@@ -15,7 +15,7 @@ from trialboot.host.hashes import cached_sha256
 from trialboot.host.records import Record
 from trialboot.loaders.menu_files import host_path
 from trialboot.nextboot.detail import NextBootContext
-from trialboot.nextboot.snapshot import try_read
+from trialboot.nextboot.read_errors import try_read
 from trialboot.readers.boot_programs import read_is_signed
 from trialboot.writers import store
 

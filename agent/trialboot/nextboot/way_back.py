@@ -22,7 +22,7 @@ from trialboot.loaders.choice import read_loader
 from trialboot.loaders.menu_files import boot_sets, menu_place
 from trialboot.loaders.systemd_boot_files import why_not_by_variables
 from trialboot.nextboot.boot_marks import FORETOLD, marked_boots, read_foretold
-from trialboot.nextboot.snapshot import known, try_read
+from trialboot.nextboot.read_errors import known, try_read
 from trialboot.readers.efi import read_boot_next
 from trialboot.writers import hash_cache
 from trialboot.writers.vault import boot_sets as vault

@@ -57,7 +57,7 @@ from trialboot.core.words import Area, Phase
 from trialboot.host.hashes import file_sha256
 from trialboot.loaders import own_menu
 from trialboot.loaders.one_shots.kexec import KNOWN_BY
-from trialboot.nextboot import snapshot
+from trialboot.nextboot import read_errors, snapshot
 from trialboot.nextboot.boot_marks import foretell
 from trialboot.nextboot.outlook import read_outlook
 from trialboot.writers import store
@@ -408,7 +408,7 @@ def test_a_loader_that_cannot_be_asked_is_not_known() -> None:
     def ask() -> str:
         raise LoaderError("no menu")
 
-    assert snapshot.try_read(ask) == Unknown("no menu")
+    assert read_errors.try_read(ask) == Unknown("no menu")
 
 
 def test_what_had_no_room_is_not_tried_before_there_is_more(

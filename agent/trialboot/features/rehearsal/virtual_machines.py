@@ -35,7 +35,7 @@ from trialboot.host.door import Host
 from trialboot.host.files import errors_as
 from trialboot.host.trees import copy_part
 from trialboot.nextboot.detail import files_of
-from trialboot.nextboot.snapshot import try_read
+from trialboot.nextboot.read_errors import try_read
 from trialboot.writers import store
 
 Run: TypeAlias = Callable[[Guest], None]
