@@ -22,7 +22,7 @@ from trialboot.core.timestamp import seconds_since
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision
 from trialboot.daemon.jobs import Tools
-from trialboot.daemon.loop import Loop
+from trialboot.daemon.loop import Task, Timer
 from trialboot.daemon.state import StatePublisher
 from trialboot.features.fleet import poll_worker
 from trialboot.features.fleet.rules.decision import NEXT_LASTS
@@ -45,21 +45,24 @@ class _Quiet(NamedTuple):
     """0: the next look may change something."""
 
 
-class _Timers(Loop):
-    """The daemon's timers, on the clock of the simulation."""
+class _PollTimer(Timer):
+    """The timer of the next look, on the clock of the simulation."""
 
-    def __init__(self, host: Host, agenda: Agenda, act: Callable[[], None]) -> None:
-        super().__init__(host)
+    def __init__(self, host: Host, agenda: Agenda, act: Task) -> None:
+        super().__init__(host, {}, act)
         self._agenda = agenda
-        self._act = act
         self.pause = 0.0
-        """Seconds for which the timer of the next look was set."""
+        """Seconds for which it was last set."""
 
-    def set_timer(self, name: str, seconds: float) -> None:
-        super().set_timer(name, seconds)
-        if name == "fleet":
-            self.pause = seconds
-            self._agenda.after(seconds, self._act)
+    def set(self, seconds: float) -> None:
+        super().set(seconds)
+        self.pause = seconds
+        self._agenda.after(seconds, self._run_if_due)
+
+    def _run_if_due(self) -> None:
+        if self._pending.get(self, inf) <= self._host.monotonic():
+            self.cancel()
+            self.task()
 
 
 class Looks:
@@ -94,10 +97,11 @@ class Looks:
         self._fails_every = 0.0
         """Seconds between looks that fail, once they come no more rarely."""
         self._forget()
-        self._loop = _Timers(host, agenda, self._act_on_timer)
-        publisher = StatePublisher(host, self._loop, self._view)
+        self._timer = _PollTimer(host, agenda, self._act_on_timer)
+        loop: Any = SimpleNamespace(timer=lambda _task: self._timer)
+        publisher = StatePublisher(host, Timer(host, {}, lambda: None), self._view)
         jobs: Any = SimpleNamespace(start=lambda _unit: self._look())
-        self._looks = FleetLooks(Tools(host, self._loop, publisher, jobs), boot, present, recall)
+        self._looks = FleetLooks(Tools(host, loop, publisher, jobs), boot, present, recall)
 
     def learn(self) -> None:
         """Set the time of the next look, as the daemon does once it has handled what came."""
@@ -107,8 +111,7 @@ class Looks:
     def end(self) -> None:
         """End with the daemon, at shutdown."""
         self.catch_up()
-        self._loop.cancel("fleet")
-        self._loop.close()
+        self._timer.cancel()
 
     @property
     def why_no_permission(self) -> str:
@@ -124,17 +127,15 @@ class Looks:
         return View(at=self._host.moment(), mode="armed", trial=decision.trial, outlook=outlook)
 
     def _act_on_timer(self) -> None:
-        if "fleet" not in self._loop.take_due():
-            return
         if pause := self._spare():
-            self._loop.set_timer("fleet", pause)
+            self._timer.set(pause)
             return
         self.catch_up()
-        self._result, before = "", self._loop.pause
+        self._result, before = "", self._timer.pause
         self._looks.start()
         if self._result:
             self._looks.end(self._result)
-        is_steady = self._result == "failed" and self._loop.pause == before
+        is_steady = self._result == "failed" and self._timer.pause == before
         self._fails_every = before if is_steady else 0.0
         self._forget()
 

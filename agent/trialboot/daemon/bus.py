@@ -6,7 +6,7 @@ dbus-python adds its watches to a GLib main context. ctypes iterates that contex
 
 import ctypes
 from collections.abc import Callable
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import dbus
 import dbus.service
@@ -31,6 +31,16 @@ JobDone = Callable[[str, str, str], None]
 """Called with the job's path, its unit's name and the result: `done`, `failed`, `timeout`, ..."""
 
 
+class Triggers(NamedTuple):
+    """What the methods do that are not events of the trial. Each only sets a timer."""
+
+    verify: Callable[[], None]
+    snapshot: Callable[[], None]
+    node: Callable[[], None]
+    fleet: Callable[[], None]
+    reload: Callable[[], None]
+
+
 class Manager(dbus.service.Object):
     """The daemon's bus methods. The bus policy allows all to root, and only `Status` to others."""
 
@@ -40,12 +50,14 @@ class Manager(dbus.service.Object):
         status: Callable[[], str],
         request: Callable[[tuple[str, ...]], None],
         why_not: Callable[[tuple[str, ...]], str],
+        triggers: Triggers,
     ) -> None:
         super().__init__(connection, PATH)
         self._connection = connection
         self._status = status
         self._request = request
         self._why_not = why_not
+        self._triggers = triggers
 
     @dbus.service.signal(INTERFACE, signature="ss")
     def PhaseChanged(self, phase: str, meaning: str) -> None:
@@ -113,27 +125,32 @@ class Manager(dbus.service.Object):
     @dbus.service.method(INTERFACE, sender_keyword="sender")
     def Verify(self, sender: str | None = None) -> None:
         """Verify this boot once more."""
-        self._request_as_root("verify", sender)
+        self._refuse_others(sender)
+        self._triggers.verify()
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
     def Look(self, sender: str | None = None) -> None:
         """Take a new snapshot of the next boot."""
-        self._request_as_root("snapshot", sender)
+        self._refuse_others(sender)
+        self._triggers.snapshot()
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
     def LookAtNode(self, sender: str | None = None) -> None:
         """Check whether the Node object in the cluster matches the desired state."""
-        self._request_as_root("node", sender)
+        self._refuse_others(sender)
+        self._triggers.node()
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
     def LookAtBoard(self, sender: str | None = None) -> None:
         """Read the rollout board again: the waiting candidate may have permission by now."""
-        self._request_as_root("fleet", sender)
+        self._refuse_others(sender)
+        self._triggers.fleet()
 
     @dbus.service.method(INTERFACE, sender_keyword="sender")
     def Reload(self, sender: str | None = None) -> None:
         """Read the configuration again."""
-        self._request_as_root("reload", sender)
+        self._refuse_others(sender)
+        self._triggers.reload()
 
     def _refuse_others(self, sender: str | None) -> None:
         """Raise a D-Bus error unless the caller is root."""

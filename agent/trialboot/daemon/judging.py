@@ -36,14 +36,14 @@ class Judging:
         runner: TrialRunner,
         settings: CurrentConfig,
     ) -> None:
-        self._host, self._loop, self._publisher, self._jobs = tools
+        self._host, loop, self._publisher, self._jobs = tools
         self._bus = bus
         self._snapshots = snapshots
         self._runner = runner
         self._settings = settings
         self.verifications = Verifications(
             self._host,
-            self._loop,
+            loop,
             start=self._start,
             # A package run changes the network. But the first verdict on a boot, and any that can
             # end a trial, do not wait for the run to end, because the node has no pods until then.

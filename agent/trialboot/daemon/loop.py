@@ -1,4 +1,4 @@
-"""Waits for named timers, readable descriptors and signals."""
+"""Waits for timers, readable descriptors and signals."""
 
 import os
 import select
@@ -11,16 +11,51 @@ from trialboot.host.door import Host
 
 LONGEST_BURST: Final = 120.0
 
+Task = Callable[[], object]
+
+
+class Timer:
+    """A task of the loop that is due once, at a time that can be changed until then."""
+
+    def __init__(self, host: Host, pending: dict["Timer", float], task: Task) -> None:
+        self._host = host
+        self._pending = pending
+        self.task = task
+        self._burst_began: float | None = None
+
+    @property
+    def is_set(self) -> bool:
+        """Whether it is set, and `Loop.take_due` has not returned its task yet."""
+        return self in self._pending
+
+    def set(self, seconds: float) -> None:
+        """Set or reset it, to be due after `seconds`."""
+        self._pending[self] = self._host.monotonic() + seconds
+
+    def set_after_burst(self, quiet: float) -> None:
+        """Set it to be due once this has not been called for `quiet` seconds.
+
+        Repeated calls postpone it for `LONGEST_BURST` at most.
+        """
+        now = self._host.monotonic()
+        if self._burst_began is None:
+            self._burst_began = now
+        if now - self._burst_began < LONGEST_BURST:
+            self.set(quiet)
+
+    def cancel(self) -> None:
+        """Unset it, if it is set."""
+        self._pending.pop(self, None)
+        self._burst_began = None
+
 
 class Loop:
     """Sleeps until the first timer is due or a descriptor is readable; all in one thread."""
 
     def __init__(self, host: Host) -> None:
         self._host = host
-        self._timers: dict[str, float] = {}
+        self._pending: dict[Timer, float] = {}
         """When each timer is due. A signal handler may add one at any time: iterate a copy."""
-        self._bursts: dict[str, float] = {}
-        """For each timer that is set by a burst: the time of the burst's first request."""
         self._epoll = select.epoll()
         self._calls: dict[int, Callable[[], object]] = {}
         self._pipe: tuple[int, ...] = ()
@@ -61,40 +96,25 @@ class Loop:
         for each in self._pipe:
             os.close(each)
 
-    def set_timer(self, name: str, seconds: float) -> None:
-        """Set or reset a timer, to be due after `seconds`."""
-        self._timers[name] = self._host.monotonic() + seconds
+    def timer(self, task: Task) -> Timer:
+        """Return a new timer for a task. It is not set yet."""
+        return Timer(self._host, self._pending, task)
 
-    def set_timer_after_burst(self, name: str, quiet: float) -> None:
-        """Set a timer that is due once it has not been requested for `quiet` seconds.
+    def take_due(self) -> list[Task]:
+        """Unset the timers that are due; return their tasks, in the order in which they were set.
 
-        Repeated requests postpone it for `LONGEST_BURST` at most.
+        A timer that is reset before it is due keeps its place.
         """
         now = self._host.monotonic()
-        if now - self._bursts.setdefault(name, now) < LONGEST_BURST:
-            self.set_timer(name, quiet)
-
-    def cancel(self, name: str) -> None:
-        """Delete a timer, if it is set."""
-        self._timers.pop(name, None)
-        self._bursts.pop(name, None)
-
-    def is_set(self, name: str) -> bool:
-        """Return whether a timer is set, and `take_due` has not returned it yet."""
-        return name in self._timers
-
-    def take_due(self) -> list[str]:
-        """Delete the timers that are due, and return their names."""
-        now = self._host.monotonic()
-        due = [name for name, at in self._timers.copy().items() if at <= now]
-        for name in due:
-            self.cancel(name)
-        return due
+        due = [timer for timer, at in self._pending.copy().items() if at <= now]
+        for timer in due:
+            timer.cancel()
+        return [timer.task for timer in due]
 
     def sleep(self) -> None:
         """Wait for a descriptor or the next timer; then run the descriptor's callback."""
         now = self._host.monotonic()
-        waits = [at - now for at in self._timers.copy().values()]
+        waits = [at - now for at in self._pending.copy().values()]
         self.wait(min(waits) if waits else None)
 
     def wait(self, seconds: float | None) -> None:

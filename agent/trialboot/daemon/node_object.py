@@ -37,10 +37,11 @@ DAILY: Final = 86400.0
 
 
 class NodeObject:
-    """Owns the timer `node` of the loop."""
+    """Stores the desired state, and schedules the node worker."""
 
     def __init__(self, tools: Tools, is_enabled: Callable[[], bool]) -> None:
-        self._host, self._loop, self._publisher, self._jobs = tools
+        self._host, loop, self._publisher, self._jobs = tools
+        self._next = loop.timer(self.start)
         self._is_enabled = is_enabled
         self._pause = FIRST_PAUSE
         self._is_refused = False
@@ -84,7 +85,7 @@ class NodeObject:
             self._pause = FIRST_PAUSE
         elif before and (before.reason, before.cordoned) == (desired.reason, desired.cordoned):
             return  # it would only be refused again, and the timer is already set
-        self._loop.set_timer("node", 0)
+        self.request()
 
     def relabel(self, trial: Trial, outlook: Outlook | None) -> None:
         """Start the worker if the Node's labels may be outdated. A new verdict changes none."""
@@ -92,7 +93,7 @@ class NodeObject:
         present = (replace(trial, judged=None, story=()), change)
         if present != self._labelled and self._desired():
             self._has_news = True
-            self._loop.set_timer("node", 0)
+            self.request()
         self._labelled = present
 
     def take_retry_request(self) -> bool:
@@ -101,6 +102,10 @@ class NodeObject:
             return False
         RETRY_REQUEST.remove(self._host)
         return True
+
+    def request(self) -> None:
+        """Start the node worker in the next turn of the loop."""
+        self._next.set(0)
 
     def start(self) -> None:
         """Start the node worker, which delivers the desired state or checks the Node.
@@ -112,12 +117,12 @@ class NodeObject:
             self.seen_at = NEVER
             self._publisher.clear_trouble("node")
             return
-        self._loop.set_timer("node", LONGEST_RUN)
+        self._next.set(LONGEST_RUN)
         self._has_news &= self._is_running  # a worker that runs already has read the old trial
         self._is_running = True
         if not self._jobs.start(NODE):
             self._is_running = False
-            self._loop.set_timer("node", LONGEST_PAUSE)
+            self._next.set(LONGEST_PAUSE)
 
     def end(self, result: str) -> None:
         """Set the timer for the next attempt or check."""
@@ -130,11 +135,11 @@ class NodeObject:
             self._is_refused = self._publisher.was_refused("node")
             self._publisher.add_worker_trouble("node", result, None)
         if result != "done" or self.is_behind or self._has_news:  # or it has changed meanwhile
-            self._loop.set_timer("node", self._pause)
+            self._next.set(self._pause)
             self._pause = min(2 * self._pause, self._longest_pause())
         else:
             self._pause = FIRST_PAUSE
-            self._loop.set_timer("node", self._until_next_check())
+            self._next.set(self._until_next_check())
         self._publisher.write()
 
     def _longest_pause(self) -> float:
@@ -161,4 +166,4 @@ class NodeObject:
             self.end(self._jobs.run(NODE, LIMIT))
         except HostError as error:
             self._publisher.set_trouble("node", str(error))
-            self._loop.set_timer("node", LONGEST_PAUSE)
+            self._next.set(LONGEST_PAUSE)

@@ -5,7 +5,6 @@ restarted at any instant and loses nothing.
 """
 
 import signal
-from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from typing import Final
@@ -19,10 +18,10 @@ from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.outlook import Outlook
 from trialboot.core.trial.values import Decision
 from trialboot.daemon import journal
-from trialboot.daemon.bus import Bus, Manager
+from trialboot.daemon.bus import Bus, Manager, Triggers
 from trialboot.daemon.jobs import Jobs, Tools
 from trialboot.daemon.judging import VERIFY, Judging
-from trialboot.daemon.loop import Loop
+from trialboot.daemon.loop import Loop, Task
 from trialboot.daemon.node_object import NODE
 from trialboot.daemon.requests import Request, event_of
 from trialboot.daemon.settings import CurrentConfig
@@ -70,10 +69,15 @@ class Daemon:
         self._stopping = False
         self._requested: list[Event] = []
         """The operator's requests that have not been passed to the trial yet."""
-        self._failed: dict[str, Callable[[], object]] = {}
-        """The tasks that failed with a host error, by name."""
+        self._failed: dict[str, Task] = {}
+        """The tasks that failed with a host error, by the name in their trouble."""
         self._loop = loop = Loop(host)
-        self._publisher = publisher = StatePublisher(host, loop, self._view)
+        self._watchdog = loop.timer(self._ping)
+        self._next_render = loop.timer(self._render)
+        self._next_reload = loop.timer(self._reload)
+        self._next_request = loop.timer(self._pass_on_requests)
+        self._next_retry = loop.timer(self._retry_failed)
+        self._publisher = publisher = StatePublisher(host, self._next_render, self._view)
         self._settings = settings = CurrentConfig(host, publisher)
         self._jobs = jobs = Jobs(host, bus, loop, publisher)
         tools = Tools(host, loop, publisher, jobs)
@@ -88,6 +92,7 @@ class Daemon:
             lambda: self._stopping,
             observer=observer,
             decision=decision,
+            reload=self._next_reload,
         )
         self._fleet = FleetLooks(
             tools,
@@ -109,15 +114,16 @@ class Daemon:
         journal.log(f"mode {mode}{': nothing will be changed' if mode is Mode.OBSERVE else ''}")
         self._publisher.write()
         journal.notify_supervisor("READY=1")
-        self._do("finish", self._runner.finish)
+        self._do(self._runner.finish)
         # An earlier boot may not have reached the API server.
-        self._do("node", self._runner.node.start)
-        self._do("notify", self._notices.start)
-        self._do("snapshot", self._snapshots.begin)
+        self._do(self._runner.node.start)
+        self._do(self._notices.start)
+        self._do(self._snapshots.begin)
         while not self._stopping:
-            self._act_on_timers()
+            for task in self._loop.take_due():
+                self._do(task)
             self._act_on_jobs()
-            self._do("fleet", self._fleet.learn)
+            self._do(self._fleet.learn)
             # This comes last, because a message that arrives during a blocking call is queued in
             # libdbus, and does not end the sleep.
             self._bus.pump()
@@ -136,19 +142,21 @@ class Daemon:
         self._bus.watch_shutdown(self._store_shutdown_time, self._forget_shutdown_time)
         # A request only sets a timer, because it can arrive in the middle of a decision, while the
         # pin worker runs.
+        triggers = Triggers(
+            verify=self._verifications.request,
+            snapshot=self._snapshots.request,
+            node=self._runner.node.request,
+            fleet=self._fleet.request,
+            reload=self._request_reload,
+        )
         self._manager = Manager(
-            self._bus.connection, self._publisher.status, self._request, self._why_not
+            self._bus.connection, self._publisher.status, self._request, self._why_not, triggers
         )
         self._publisher.announce = self._manager.PhaseChanged
         self._loop.watch(self._bus.fileno(), lambda: None)
-        self._loop.watch_signals(
-            {
-                signal.SIGTERM: self._stop,
-                signal.SIGHUP: lambda: self._loop.set_timer("reload", 0),
-            }
-        )
+        self._loop.watch_signals({signal.SIGTERM: self._stop, signal.SIGHUP: self._request_reload})
         self._snapshots.watch()
-        self._loop.set_timer("watchdog", WATCHDOG)
+        self._watchdog.set(WATCHDOG)
 
     def _store_shutdown_time(self) -> None:
         """Store when a shutdown was ordered: from then on no pod is scheduled to this node."""
@@ -162,60 +170,35 @@ class Daemon:
     def _stop(self) -> None:
         self._stopping = True
 
-    def _act_on_timers(self) -> None:
-        actions: dict[str, Callable[[], object]] = {
-            "watchdog": self._ping,
-            "snapshot": self._snapshots.begin,
-            "no end": self._snapshots.begin,
-            "notice": self._snapshots.begin_for_notice,
-            "unknown": self._snapshots.begin,
-            "give-back": self._snapshots.begin,
-            "hold-end": self._snapshots.begin,
-            "spool": self._snapshots.read_notes,
-            "packages": self._snapshots.read_notes,
-            "verify": self._verifications.begin,
-            "network": self._verifications.begin_after_jobs,
-            "node": self._runner.node.start,
-            "notify": self._notices.start,
-            "fleet": self._fleet.start,
-            "rehearse": self._rehearsals.begin,
-            "finish": self._runner.finish,
-            "requests": self._pass_on_requests,
-            "again": self._retry_failed,
-            "reload": self._reload,
-            "render": self._render,
-        }
-        for name in self._loop.take_due():
-            self._do(name, actions[name])
-
-    def _do(self, name: str, action: Callable[[], object]) -> None:
+    def _do(self, task: Task, name: str = "") -> None:
         """Run a task. If it fails with a host error, publish a trouble and retry it later.
 
         Such an error must not end the daemon: it would recur at each start, and no trial would be
-        judged.
+        judged. The trouble has `name`, or else the name of the task's function.
         """
+        name = name or task.__qualname__
         source = f"trialbootd, {name}"
         try:
-            action()
+            task()
         except (OSError, TrialbootError) as error:
-            self._failed[name] = action
-            self._loop.set_timer("again", AGAIN)
+            self._failed[name] = task
+            self._next_retry.set(AGAIN)
             self._publisher.set_trouble(source, f"{error}; tried again in {AGAIN:.0f} s")
         else:
             self._failed.pop(name, None)
             self._publisher.clear_trouble(source)
 
     def _retry_failed(self) -> None:
-        for name, action in tuple(self._failed.items()):
-            self._do(name, action)
+        for name, task in tuple(self._failed.items()):
+            self._do(task, name)
 
     def _ping(self) -> None:
         journal.notify_supervisor("WATCHDOG=1")
-        self._loop.set_timer("watchdog", WATCHDOG)
+        self._watchdog.set(WATCHDOG)
 
     def _render(self) -> None:
         self._jobs.start(RENDER)
-        self._loop.set_timer("render", RENDER_AGAIN)
+        self._next_render.set(RENDER_AGAIN)
 
     # --- workers that have ended
 
@@ -231,7 +214,7 @@ class Daemon:
         ended, self._jobs.ended = self._jobs.ended, {}
         for unit, result in ended.items():
             if unit in actions:
-                self._do(unit, partial(actions[unit], result))
+                self._do(partial(actions[unit], result), unit)
         service = self._verifications.request_after_jobs(ended, self._settings.config.verify.units)
         if service:
             journal.log(
@@ -285,12 +268,11 @@ class Daemon:
         """Queue a request from the bus. Raises `HostError` if it cannot be carried out now."""
         event = event_of(request, self._host.moment(), self._runner.boot)
         if event is None:
-            self._loop.set_timer(request[0], 0)
-            return
+            raise HostError(f"«{request[0]}» is not a request")
         if why := self._runner.why_not(event):
             raise HostError(why)
         self._requested.append(event)
-        self._loop.set_timer("requests", 0)
+        self._next_request.set(0)
         self._snapshots.mark_stale()
 
     def _why_not(self, request: Request) -> str:
@@ -306,16 +288,19 @@ class Daemon:
         while self._requested and self._runner.advance(self._requested[0]):
             self._requested.pop(0)
         if self._requested:
-            self._loop.set_timer("requests", TRY_AGAIN)
+            self._next_request.set(TRY_AGAIN)
         self._snapshots.request()
 
     def _read_settings(self) -> None:
         if not self._settings.read(self._runner.decision.trial):
-            self._loop.set_timer("reload", TRY_AGAIN)
+            self._next_reload.set(TRY_AGAIN)
+
+    def _request_reload(self) -> None:
+        self._next_reload.set(0)
 
     def _reload(self) -> None:
         self._read_settings()
-        self._loop.set_timer("node", 0)  # the kubeconfig may have changed
+        self._runner.node.request()  # the kubeconfig may have changed
         self._snapshots.mark_stale()
         self._verifications.request()
         self._snapshots.request()

@@ -7,6 +7,7 @@ from trialboot.core.errors import HostError, RebootDelayedError
 from trialboot.core.trial.inhibitors import PATIENCE, why_wait
 from trialboot.daemon import journal
 from trialboot.daemon.jobs import Tools
+from trialboot.daemon.loop import Timer
 from trialboot.daemon.snapshots import Snapshots
 from trialboot.writers import power
 
@@ -20,14 +21,20 @@ class Reboots:
         snapshots: Snapshots,
         mode: Callable[[], Mode],
         stopping: Callable[[], bool],
+        *,
         prepare: Callable[[], None],
+        reload: Timer,
     ) -> None:
-        """`prepare` is called just before the reboot, and may take some seconds."""
-        self._host, self._loop, self._publisher, self._jobs = tools
+        """`prepare` is called just before the reboot, and may take some seconds.
+
+        `reload` is the timer that reads the configuration again.
+        """
+        self._host, _, self._publisher, self._jobs = tools
         self._snapshots = snapshots
         self._mode = mode
         self._stopping = stopping
         self._prepare = prepare
+        self._reload = reload
         self._wanted_since = 0.0
         """When the reboot was first wanted, by `Host.monotonic`; 0 if none is wanted."""
         self.requested = False
@@ -79,6 +86,6 @@ class Reboots:
             self._wanted_since = 0.0
             return True
         if is_armed(self._host) is False:
-            self._loop.set_timer("reload", 0)
+            self._reload.set(0)
             raise HostError("not rebooting: the configuration says observe, and is read again")
         return False

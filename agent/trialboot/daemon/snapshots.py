@@ -64,10 +64,17 @@ TRY_AGAIN: Final = 300.0
 
 
 class Snapshots:
-    """Owns the timers `snapshot`, `no end`, `notice`, `spool` and `packages` of the loop."""
+    """Schedules snapshots, and follows the package runs that delay them."""
 
     def __init__(self, tools: Tools) -> None:
         self._host, self._loop, self._publisher, self._jobs = tools
+        self._next = self._loop.timer(self.begin)
+        self._overdue = self._loop.timer(self.begin)
+        """Due if the end of the running snapshot was missed."""
+        self._notice = self._loop.timer(self.begin_for_notice)
+        self._unread_notes = self._loop.timer(self.read_notes)
+        self._open_run = self._loop.timer(self.read_notes)
+        """Checks whether a package run without an end note is still alive."""
         self.runs = PackageRuns(tools.host, tools.host.boot_id())
         self._inotify = -1
         self._ignoring_files = False
@@ -98,7 +105,7 @@ class Snapshots:
         self.disturbed, self._changed = bool(self.runs.manager), False
         if self._jobs.start(SNAPSHOT):
             self._running_until = self._host.monotonic() + LONGEST_RUN
-            self._loop.set_timer("no end", LONGEST_RUN)
+            self._overdue.set(LONGEST_RUN)
         else:
             self.request_later()
 
@@ -114,15 +121,15 @@ class Snapshots:
 
     def request(self) -> None:
         """Start a snapshot in the next turn of the loop."""
-        self._loop.set_timer("snapshot", 0)
+        self._next.set(0)
 
     def request_later(self) -> None:
         """Start a snapshot after `TRY_AGAIN` seconds, because something has failed."""
-        self._loop.set_timer("snapshot", TRY_AGAIN)
+        self._next.set(TRY_AGAIN)
 
     def end(self) -> bool:
         """Record that a snapshot has ended; return whether it was only for a notice."""
-        self._loop.cancel("no end")
+        self._overdue.cancel()
         for_notice, self._for_notice = self._for_notice, False
         self._running_until = 0.0
         if self._another:
@@ -162,7 +169,7 @@ class Snapshots:
         except HostError as error:
             why = f"{error}; changes without a package run are seen later"
             self._publisher.set_trouble("files", why)
-        self._loop.set_timer("spool", 0)
+        self._unread_notes.set(0)
 
     @contextmanager
     def ignoring_files(self) -> Iterator[None]:
@@ -183,7 +190,7 @@ class Snapshots:
         self._changed = self.stale = True
         if not was_stale:
             self._publisher.write()
-        self._loop.set_timer_after_burst("snapshot", QUIET_AFTER_PACKAGES)
+        self._next.set_after_burst(QUIET_AFTER_PACKAGES)
 
     # --- package runs
 
@@ -197,24 +204,24 @@ class Snapshots:
             notes = self.runs.add_notes()
         except (OSError, TrialbootError) as error:
             self._publisher.set_trouble("transactions", str(error))
-            self._loop.set_timer("spool", TRY_AGAIN)
+            self._unread_notes.set(TRY_AGAIN)
             return
         self._publisher.clear_trouble("transactions")
         ends = sum(note.event == "end" for note in notes)
         self._publisher.count("transactions", ends)
         if self.runs.manager:
-            self._loop.set_timer("packages", CHECK_OPEN_RUN)
+            self._open_run.set(CHECK_OPEN_RUN)
         if not notes and was_running == bool(self.runs.manager):
             return
         self.disturbed = self._changed = self.stale = True
         if self.runs.manager:
-            self._loop.cancel("snapshot")
+            self._next.cancel()
         else:
-            self._loop.set_timer("snapshot", QUIET_AFTER_PACKAGES)
+            self._next.set(QUIET_AFTER_PACKAGES)
         if ends and self.runs.touches_boot:
             # The user at the terminal gets the notice at once; decisions wait for the quiet
             # period.
-            self._loop.set_timer("notice", 0)
+            self._notice.set(0)
         self._publisher.write()
 
     def reconcile(self, outlook: Outlook, now: Timestamp) -> Transaction | None:

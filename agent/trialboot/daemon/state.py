@@ -9,7 +9,7 @@ from trialboot.core.facts import Unknown
 from trialboot.core.plain_text import as_json, one_line
 from trialboot.core.words import read_as
 from trialboot.daemon import journal
-from trialboot.daemon.loop import Loop
+from trialboot.daemon.loop import Timer
 from trialboot.host.door import Host
 from trialboot.host.systemd import why_it_failed
 from trialboot.report import state as report
@@ -23,9 +23,10 @@ RENDER_AFTER: Final = 10.0
 class StatePublisher:
     """Writes the state file when something has changed, and requests a new metrics page."""
 
-    def __init__(self, host: Host, loop: Loop, view: Callable[[], report.View]) -> None:
+    def __init__(self, host: Host, render: Timer, view: Callable[[], report.View]) -> None:
+        """`render` is the timer that rewrites the metrics page."""
         self._host = host
-        self._loop = loop
+        self._render = render
         self._view = view
         self._trouble: dict[str, str] = {}
         stored = store.COUNTERS.load(host)
@@ -96,7 +97,7 @@ class StatePublisher:
             state_file.write_state(self._host, state)
         except OSError as error:  # a full /run must not end the daemon
             journal.log(f"{store.STATE_FILE} was not updated: {error.strerror}")
-        self._loop.set_timer("render", RENDER_AFTER)
+        self._render.set(RENDER_AFTER)
         now = (state["phase"], one_line(state["meaning"]))
         if now != self._announced:
             self._announced = now

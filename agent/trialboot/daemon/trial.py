@@ -42,6 +42,7 @@ from trialboot.core.words import Phase
 from trialboot.daemon import journal, performing
 from trialboot.daemon.clock import ClockWatch, UnknownTime
 from trialboot.daemon.jobs import Jobs, Tools
+from trialboot.daemon.loop import Timer
 from trialboot.daemon.node_object import NodeObject
 from trialboot.daemon.reboots import Reboots
 from trialboot.daemon.settings import CurrentConfig
@@ -94,8 +95,14 @@ class TrialRunner:
         *,
         observer: Observer,
         decision: Decision,
+        reload: Timer,
     ) -> None:
-        self._host, self._loop, self._publisher, self._jobs = tools
+        """`reload` is the timer that reads the configuration again."""
+        self._host, loop, self._publisher, self._jobs = tools
+        self._retry = loop.timer(self.finish)
+        self._unknown_for_long = loop.timer(snapshots.begin)
+        self._hold_end = loop.timer(snapshots.begin)
+        self._give_back = loop.timer(snapshots.begin)
         self._snapshots = snapshots
         self._settings = settings
         self._observer = observer
@@ -108,7 +115,14 @@ class TrialRunner:
         self._clock = ClockWatch(tools.host)
         self._was_damaged = False
         """The last snapshot found the known-good damaged, and another one was requested."""
-        self._reboots = Reboots(tools, snapshots, lambda: self.mode, stopping, self._before_reboot)
+        self._reboots = Reboots(
+            tools,
+            snapshots,
+            lambda: self.mode,
+            stopping,
+            prepare=self._before_reboot,
+            reload=reload,
+        )
         self._armed_late = False
         """Finishing an older decision has armed a trial, perhaps after a snapshot began."""
         self.tell, self.reboot = self.node.tell, self._reboots.request
@@ -231,13 +245,13 @@ class TrialRunner:
         """Pass on that the wanted boot set has been unknown for a day."""
         if not isinstance(outlook.wanted, Unknown):
             self._unknown.end()
-            self._loop.cancel("unknown")
+            self._unknown_for_long.cancel()
             if self.mode is Mode.ARMED:
                 self._clear_give_back_failure()  # the wanted boot set can be tried again
             return
         left = MAX_UNKNOWN_SECONDS - self._unknown.seconds()
         if left > 0:
-            self._loop.set_timer("unknown", left)
+            self._unknown_for_long.set(left)
         else:
             self.advance(events.UnknownForLong(at=outlook.taken_at, once=outlook.once))
 
@@ -251,11 +265,11 @@ class TrialRunner:
         self._publisher.set_trouble("hold", why)
         seconds = seconds_until_look(hold, at) if hold else None
         if seconds is not None:
-            self._loop.set_timer("hold-end", seconds)
+            self._hold_end.set(seconds)
 
     def _clear_give_back_failure(self) -> None:
         self._publisher.clear_trouble("boot loader")
-        self._loop.cancel("give-back")
+        self._give_back.cancel()
 
     # --- decide, store, perform
 
@@ -288,7 +302,7 @@ class TrialRunner:
         if not self.decision.todo:
             return
         if self._reboots.requested and self._jobs.is_system_leaving():
-            self._loop.set_timer("finish", TRY_AGAIN)
+            self._retry.set(TRY_AGAIN)
             return
         before = self.decision
         if self._perform(None):
@@ -339,7 +353,7 @@ class TrialRunner:
         source = "record" if isinstance(error, StoreError) else "decision"
         pause = DELAYED if isinstance(error, RebootDelayedError) else TRY_AGAIN
         self._publisher.set_trouble(source, f"{error}; tried again every {pause:.0f} s")
-        self._loop.set_timer("finish", pause)
+        self._retry.set(pause)
         return False
 
     def _decide(self, event: Event) -> None:
@@ -391,7 +405,7 @@ class TrialRunner:
             error = NotGivenBackError(str(error))
         if isinstance(error, NotGivenBackError):
             self._publisher.set_trouble("boot loader", f"{_NOT_GIVEN_BACK}: {error}")
-            self._loop.set_timer("give-back", GIVE_BACK_AGAIN)
+            self._give_back.set(GIVE_BACK_AGAIN)
         if Repair in kinds:
             why = f"{error}; tried again with the next snapshot"
             self._publisher.set_trouble("repair", why)

@@ -34,7 +34,7 @@ TRY_AGAIN: Final = 300.0
 
 
 class Verifications:
-    """Owns the timers `verify` and `network` of the loop."""
+    """Schedules the verify worker."""
 
     def __init__(
         self,
@@ -52,7 +52,8 @@ class Verifications:
         first one waits for system startup to finish.
         """
         self._host = host
-        self._loop = loop
+        self._next = loop.timer(self.begin)
+        self._after_jobs = loop.timer(self._begin_after_jobs)
         self._start = start
         self._must_wait = must_wait
         self._first_delay = first_delay
@@ -72,7 +73,7 @@ class Verifications:
             return
         delay = self._first_delay()
         if delay > 0:
-            self._loop.set_timer("verify", delay)
+            self._next.set(delay)
         else:
             self.begin()
 
@@ -82,11 +83,11 @@ class Verifications:
             self.request()
 
     def _is_first_delayed(self) -> bool:
-        return not self._any_begun and self._loop.is_set("verify")
+        return not self._any_begun and self._next.is_set
 
     def request(self) -> None:
         """Begin a verification in the next turn of the loop."""
-        self._loop.set_timer("verify", 0)
+        self._next.set(0)
 
     def request_another(self) -> None:
         """Repeat the verification if one has begun: it may not have known about the trial."""
@@ -98,14 +99,14 @@ class Verifications:
         self._any_begun = True
         if self._is_running():
             self._another = True
-            self._loop.set_timer("verify", self._running_until - self._host.monotonic())
+            self._next.set(self._running_until - self._host.monotonic())
         elif self._must_wait():
-            self._loop.set_timer("verify", CHECK_AGAIN)
+            self._next.set(CHECK_AGAIN)
         else:
-            self._loop.cancel("network")
+            self._after_jobs.cancel()
             started = self._start()
             self._running_until = self._host.monotonic() + LONGEST_RUN if started else 0.0
-            self._loop.set_timer("verify", LONGEST_RUN if started else TRY_AGAIN)
+            self._next.set(LONGEST_RUN if started else TRY_AGAIN)
 
     def _is_running(self) -> bool:
         return self._host.monotonic() < self._running_until
@@ -114,7 +115,7 @@ class Verifications:
         """Record the end of a run. The next begins after `pause` seconds, or now if requested."""
         another, self._another = self._another, False
         self._running_until, self._last_end = 0.0, self._host.monotonic()
-        self._loop.set_timer("verify", 0 if another else pause)
+        self._next.set(0 if another else pause)
 
     def request_after_jobs(self, ended: Collection[str], units: Collection[str]) -> str:
         """Request a verification if jobs of network services have ended, after the last of them.
@@ -125,18 +126,18 @@ class Verifications:
         services = sorted(unit for unit in ended if unit in NETWORK_UNITS or unit in units)
         if not services:
             return ""
-        is_first = not self._loop.is_set("network")
-        self._loop.set_timer_after_burst("network", QUIET_AFTER_NETWORK)
+        is_first = not self._after_jobs.is_set
+        self._after_jobs.set_after_burst(QUIET_AFTER_NETWORK)
         return services[0] if is_first else ""
 
-    def begin_after_jobs(self) -> None:
+    def _begin_after_jobs(self) -> None:
         """Begin what `request_after_jobs` has requested, but not too soon after the last one."""
         if self._is_first_delayed():
             return
         pause = self._last_end + SHORTEST_PAUSE - self._host.monotonic()
         if self._is_running():
-            self._loop.set_timer("network", QUIET_AFTER_NETWORK)
+            self._after_jobs.set(QUIET_AFTER_NETWORK)
         elif pause > 0:
-            self._loop.set_timer("network", pause)
+            self._after_jobs.set(pause)
         else:
             self.begin()

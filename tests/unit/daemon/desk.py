@@ -41,7 +41,7 @@ class Desk:
         """Start the daemon, as after an upgrade."""
         view = View(at=timestamp_of(NOON), mode="armed", trial=Trial(), outlook=None)
         self.loop = Loop(self.host)
-        self.publisher = StatePublisher(self.host, self.loop, lambda: view)
+        self.publisher = StatePublisher(self.host, self.loop.timer(lambda: None), lambda: view)
         jobs = SimpleNamespace(
             start=lambda _unit: self.start(), run=lambda _unit, limit: self.run(limit)
         )
@@ -75,14 +75,11 @@ class Desk:
     def end(self, result: str) -> None:
         """Pass on how the worker has ended."""
 
-    def due(self) -> None:
-        """Do what the daemon does when the timer is due."""
-
     def later(self, seconds: float) -> int:
         """Let time pass, second by second, and return how often the worker was started."""
         before, end = len(self.starts), self.clock.seconds + seconds
         while self.clock.seconds < end:
             self.clock.sleep(1)
-            if self.worker in self.loop.take_due():
-                self.due()
+            for task in self.loop.take_due():
+                task()
         return len(self.starts) - before

@@ -1,6 +1,5 @@
 """The daemon's loop: what is due, what wakes it, and what it sleeps for."""
 
-import itertools
 import os
 import signal
 import time
@@ -10,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from trialboot.daemon.loop import LONGEST_BURST, Loop
+from trialboot.daemon.loop import LONGEST_BURST, Loop, Timer
 from trialboot.host.door import Host
 
 
@@ -34,55 +33,82 @@ def loop(tmp_path: Path, clock: Clock) -> Iterator[Loop]:
     made.close()
 
 
+def run_due(loop: Loop) -> list[object]:
+    return [task() for task in loop.take_due()]
+
+
 def test_a_timer_is_due_once_its_time_has_come(loop: Loop, clock: Clock) -> None:
-    loop.set_timer("a", 5)
-    loop.set_timer("b", 10)
-    assert loop.take_due() == []
+    first, second = loop.timer(lambda: "a"), loop.timer(lambda: "b")
+    first.set(5)
+    second.set(10)
+    assert run_due(loop) == []
     clock.now += 7
-    assert loop.take_due() == ["a"]
-    assert (loop.is_set("a"), loop.is_set("b")) == (False, True)
+    assert run_due(loop) == ["a"]
+    assert (first.is_set, second.is_set) == (False, True)
     clock.now += 7
-    assert loop.take_due() == ["b"]
-    assert loop.take_due() == []
+    assert run_due(loop) == ["b"]
+    assert run_due(loop) == []
 
 
 def test_a_timer_that_is_set_again_is_due_later_and_a_cancelled_one_never(
     loop: Loop, clock: Clock
 ) -> None:
-    loop.set_timer("a", 5)
-    loop.set_timer("b", 5)
-    loop.set_timer("a", 10)
-    loop.cancel("b")
-    loop.cancel("never set")
+    first, second = loop.timer(lambda: "a"), loop.timer(lambda: "b")
+    first.set(5)
+    second.set(5)
+    first.set(10)
+    second.cancel()
+    loop.timer(lambda: "never set").cancel()
     clock.now += 7
-    assert loop.take_due() == []
+    assert run_due(loop) == []
     clock.now += 7
-    assert loop.take_due() == ["a"]
+    assert run_due(loop) == ["a"]
+
+
+def test_due_timers_run_in_the_order_in_which_they_were_first_set(
+    loop: Loop, clock: Clock
+) -> None:
+    first, second = loop.timer(lambda: "a"), loop.timer(lambda: "b")
+    second.set(300)
+    first.set(0)
+    second.set(5)
+    clock.now += 5
+    assert run_due(loop) == ["b", "a"]
+
+
+def test_timers_with_the_same_task_are_independent(loop: Loop) -> None:
+    first, second = loop.timer(str), loop.timer(str)
+    first.set(0)
+    second.set(0)
+    first.cancel()
+    assert loop.take_due() == [str]
 
 
 def test_a_burst_delays_a_timer_that_is_set_but_not_for_ever(loop: Loop, clock: Clock) -> None:
+    timer = loop.timer(lambda: "a")
     for _ in range(2):
-        loop.set_timer("a", 300)
+        timer.set(300)
         for _ in range(int(LONGEST_BURST)):
-            loop.set_timer_after_burst("a", 5)
+            timer.set_after_burst(5)
             clock.now += 1
-            assert loop.take_due() == []
+            assert run_due(loop) == []
         clock.now += 4
-        loop.set_timer_after_burst("a", 5)
-        assert loop.take_due() == ["a"]
+        timer.set_after_burst(5)
+        assert run_due(loop) == ["a"]
 
 
 def test_a_burst_begins_anew_once_its_timer_was_cancelled(loop: Loop, clock: Clock) -> None:
-    loop.set_timer_after_burst("a", 5)
-    loop.cancel("a")
+    timer = loop.timer(print)
+    timer.set_after_burst(5)
+    timer.cancel()
     clock.now += LONGEST_BURST
-    loop.set_timer_after_burst("a", 5)
-    assert loop.is_set("a")
+    timer.set_after_burst(5)
+    assert timer.is_set
 
 
 def test_it_sleeps_until_the_next_timer_and_no_longer(loop: Loop) -> None:
-    loop.set_timer("a", 0.05)
-    loop.set_timer("b", 60)
+    loop.timer(print).set(0.05)
+    loop.timer(print).set(60)
     started = time.monotonic()
     loop.sleep()
     loop.wait(0.0)
@@ -90,7 +116,7 @@ def test_it_sleeps_until_the_next_timer_and_no_longer(loop: Loop) -> None:
 
 
 def test_what_is_due_does_not_shorten_a_wait_for_a_worker(loop: Loop) -> None:
-    loop.set_timer("overdue", 0)
+    loop.timer(print).set(0)
     started = time.monotonic()
     loop.wait(0.05)
     assert time.monotonic() - started > 0.04
@@ -127,24 +153,28 @@ def test_what_is_drained_does_not_wake_it_twice(loop: Loop) -> None:
 
 
 def test_a_signal_may_set_a_timer_while_the_timers_are_examined(loop: Loop, clock: Clock) -> None:
-    names = (f"signal {number}" for number in itertools.count())
+    by_signals: list[Timer] = []
+
+    def handle_signal() -> None:
+        by_signals.append(loop.timer(print))
+        by_signals[-1].set(5)
 
     class Interrupted(float):
         """A time that does what the handler of SIGHUP does, whenever it is used."""
 
         def __ge__(self, other: float) -> bool:
-            loop.set_timer(next(names), 5)
+            handle_signal()
             return float(self) >= other
 
         def __rsub__(self, other: float) -> float:
-            loop.set_timer(next(names), 5)
+            handle_signal()
             return other - float(self)
 
-    loop.set_timer("due", 0)
+    loop.timer(lambda: "due").set(0)
     clock.now = Interrupted(clock.now)
     loop.sleep()
-    assert loop.take_due() == ["due"]
-    assert loop.is_set("signal 0")
+    assert run_due(loop) == ["due"]
+    assert by_signals[0].is_set
 
 
 def test_a_signal_wakes_it(loop: Loop) -> None:

@@ -34,7 +34,7 @@ class NodeDesk(Desk):
         self.cordoned = False
         """By somebody else."""
         self.node = NodeObject(super().begins(), lambda: self.enabled)
-        self.end, self.due = self.node.end, self.node.start
+        self.end = self.node.end
 
     def boots(self, uptime: float) -> None:
         self.write("/proc/uptime", f"{uptime:.2f} 0.00\n")
@@ -245,7 +245,7 @@ def test_what_is_delivered_before_a_reboot_is_looked_at_if_that_does_not_come(
     desk: NodeDesk,
 ) -> None:
     desk.node.tell(CORDON)
-    desk.loop.cancel("node")
+    desk.loop.take_due()  # the reboot comes before the next turn of the loop
     desk.node.hurry()
     assert len(desk.starts) == 1
     desk.node.hurry()

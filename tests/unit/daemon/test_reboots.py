@@ -29,7 +29,9 @@ def test_a_reboot_that_was_called_off_has_used_up_no_patience(tmp_path: Path) ->
         SimpleNamespace(is_system_leaving=lambda: False),
     )
     snapshots: Any = SimpleNamespace(runs=SimpleNamespace(manager=""), read_notes=lambda: None)
-    reboots = Reboots(tools, snapshots, lambda: modes[-1], lambda: False, lambda: None)
+    reboots = Reboots(
+        tools, snapshots, lambda: modes[-1], lambda: False, prepare=lambda: None, reload=None
+    )
     with pytest.raises(RebootDelayedError):
         reboots.request("worse")
     modes.append(Mode.OBSERVE)
@@ -52,6 +54,8 @@ def test_a_package_run_of_which_only_the_notes_tell_holds_up_a_reboot(tmp_path: 
     snapshots: Any = SimpleNamespace(
         runs=runs, read_notes=lambda: setattr(runs, "manager", "dpkg")
     )
-    reboots = Reboots(tools, snapshots, lambda: Mode.ARMED, lambda: False, lambda: None)
+    reboots = Reboots(
+        tools, snapshots, lambda: Mode.ARMED, lambda: False, prepare=lambda: None, reload=None
+    )
     with pytest.raises(RebootDelayedError, match="dpkg"):
         reboots.request("worse")

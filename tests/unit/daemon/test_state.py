@@ -29,7 +29,7 @@ def test_a_worker_that_had_no_time_is_no_riddle(
 
     host = folder_host(tmp_path, call=call)
     view = View(at="2026-01-01T00:00:00Z", mode="armed", trial=Trial(), outlook=None)
-    publisher = StatePublisher(host, Loop(host), lambda: view)
+    publisher = StatePublisher(host, Loop(host).timer(print), lambda: view)
     assert publisher.add_worker_trouble("snapshot", result, None) == told
     store.save(host, store.trouble_of("snapshot"), store.Trouble(kind="x", why="no /boot"))
     assert publisher.add_worker_trouble("snapshot", result, None) == "no /boot"

@@ -38,18 +38,6 @@ class VerifyDesk(Desk):
         self.starts.append(self.clock.seconds)
         return not self.refuses_jobs
 
-    def later(self, seconds: float) -> None:
-        """Let time pass, second by second, and act on the timers as the daemon does."""
-        end = self.clock.seconds + seconds
-        calls = {
-            "verify": self.verifications.begin,
-            "network": self.verifications.begin_after_jobs,
-        }
-        while self.clock.seconds < end:
-            self.clock.sleep(1)
-            for name in self.loop.take_due():
-                calls[name]()
-
     def judge(self) -> None:
         """Have a verification begin and end, and forget it."""
         self.verifications.begin()

@@ -36,7 +36,7 @@ LONGEST_RUN: Final = 150.0
 
 
 class FleetLooks:
-    """Owns the loop's `fleet` timer, and this host's reboot-required flag."""
+    """Schedules the polls of the board, and owns this host's reboot-required flag."""
 
     def __init__(
         self,
@@ -50,7 +50,8 @@ class FleetLooks:
         `recall` tells the trial that its known-good is recalled, and why.
         """
         self._recall = recall
-        self._host, self._loop, self._publisher, self._jobs = tools
+        self._host, loop, self._publisher, self._jobs = tools
+        self._next = loop.timer(self.start)
         self._boot = boot
         self._present = present
         self._known: tuple[object, ...] = ()
@@ -68,6 +69,10 @@ class FleetLooks:
         self._known = present
         self._set_flag()
         self._set_timer()
+
+    def request(self) -> None:
+        """Poll in the next turn of the loop, if that is of use."""
+        self._next.set(0)
 
     def start(self) -> None:
         """Start the worker, because a poll is due or the operator asks for one."""
@@ -114,10 +119,10 @@ class FleetLooks:
     def _set_timer(self) -> None:
         wait = self._until_next()
         if wait is None:
-            self._loop.cancel("fleet")
+            self._next.cancel()
         else:
             earliest = self._not_before - self._host.monotonic()
-            self._loop.set_timer("fleet", max(wait, earliest))
+            self._next.set(max(wait, earliest))
 
     def _until_next(self) -> float | None:
         """Return the seconds until the worker has something to do; None: only after a change.

@@ -29,11 +29,12 @@ KNOWN: Final = Record(f"{store.STATE}/notified.json", Known)
 
 
 class Notices:
-    """Owns the timer `notify` of the loop."""
+    """Queues events, and schedules their delivery."""
 
     def __init__(self, tools: Tools, decision: Decision) -> None:
         """`decision` is the stored one: if no older state is known, events are counted from it."""
-        self._host, self._loop, self._publisher, self._jobs = tools
+        self._host, loop, self._publisher, self._jobs = tools
+        self._next = loop.timer(self.start)
         self._pause = FIRST_PAUSE
         known = KNOWN.load(self._host)
         # A record that is restored after a downgrade holds no new events.
@@ -81,7 +82,7 @@ class Notices:
                 ),
             )
             self._pause = FIRST_PAUSE
-            self._loop.set_timer("notify", 0)
+            self._next.set(0)
         after = replace(after, alarmed=is_alarmed(before, after, events))
         with suppress(StoreError):  # at worst the next process queues them once more
             KNOWN.save(self._host, after)
@@ -90,7 +91,7 @@ class Notices:
     def start(self) -> None:
         """Start the worker if any event is still undelivered."""
         if queue.is_any_waiting(self._host):
-            self._loop.set_timer("notify", LONGEST_PAUSE)  # its end may be missed
+            self._next.set(LONGEST_PAUSE)  # its end may be missed
             self._jobs.start(NOTIFY)
 
     def end(self, result: str) -> None:
@@ -101,7 +102,7 @@ class Notices:
         else:
             self._publisher.add_worker_trouble("notify", result, None)
         if queue.is_any_waiting(self._host):
-            self._loop.set_timer("notify", self._pause)
+            self._next.set(self._pause)
             self._pause = min(_BACKOFF_FACTOR * self._pause, LONGEST_PAUSE)
         self._publisher.write()
 

@@ -14,11 +14,12 @@ _TRY_AGAIN: Final = 3600.0
 
 
 class Rehearsals:
-    """Owns the timer `rehearse` of the loop."""
+    """Schedules the rehearsal worker."""
 
     def __init__(self, tools: Tools, may_begin: Callable[[], bool]) -> None:
         """`may_begin` returns whether this boot has its verdict, and no package run is active."""
-        self._host, self._loop, self._publisher, self._jobs = tools
+        self._host, loop, self._publisher, self._jobs = tools
+        self._next = loop.timer(self.begin)
         self._may_begin = may_begin
         self._not_before = 0.0
         """The earliest time of the next rehearsal, by `Host.monotonic`."""
@@ -26,16 +27,16 @@ class Rehearsals:
     def learn(self, outlook: Outlook) -> None:
         """Set the timer if the kernel of the next boot has not been rehearsed yet."""
         if not outlook.unrehearsed:
-            self._loop.cancel("rehearse")
+            self._next.cancel()
             self._publisher.clear_trouble("rehearse", REHEARSE)
-        elif not self._loop.is_set("rehearse"):
+        elif not self._next.is_set:
             wait = self._not_before - self._host.monotonic()
-            self._loop.set_timer("rehearse", max(_PAUSE, wait))
+            self._next.set(max(_PAUSE, wait))
 
     def begin(self) -> None:
         """Start a rehearsal, or wait for a better moment."""
         if not self._may_begin():
-            self._loop.set_timer("rehearse", _PAUSE)
+            self._next.set(_PAUSE)
             return
         self._not_before = self._host.monotonic() + _TRY_AGAIN
         self._jobs.start(REHEARSE)

@@ -82,7 +82,7 @@ class FleetDesk(Desk):
         while self.clock.seconds < end:
             self.clock.sleep(10)
             self.fleet.learn()
-            if "fleet" in self.loop.take_due():
+            if self.fleet.start in self.loop.take_due():
                 before = len(self.starts)
                 self.fleet.start()
                 if len(self.starts) > before and not self.refuses_jobs:
@@ -122,7 +122,7 @@ def test_each_request_of_the_operator_reads_the_board(desk: FleetDesk, *, seen: 
     desk.seen = seen
     desk.later(DAY)
     for _ in range(2):
-        desk.loop.set_timer("fleet", 0)  # as LookAtBoard does
+        desk.fleet.request()  # as LookAtBoard does
         assert desk.later(20) == [10]
 
 
@@ -130,7 +130,7 @@ def test_request_before_the_first_snapshot_leaves_the_entry_alone(desk: FleetDes
     desk.remembers(Membership(seen=True))
     desk.decision = Decision(trial=replace(trials.STEADY, boot=trials.LATER))
     desk.later(20)
-    desk.loop.set_timer("fleet", 0)
+    desk.fleet.request()
     assert desk.later(20) == []
 
 
@@ -201,7 +201,7 @@ def test_a_look_whose_end_is_missed_is_repeated(desk: FleetDesk) -> None:
     desk.clock.sleep(SOON)
     desk.fleet.start()
     desk.clock.sleep(LONGEST_RUN)
-    assert desk.loop.take_due() == ["fleet"]
+    assert desk.loop.take_due() == [desk.fleet.start]
 
 
 def test_a_record_that_was_damaged_does_not_end_the_daemon(desk: FleetDesk) -> None:
@@ -231,7 +231,7 @@ def test_with_a_lock_a_missed_candidate_needs_an_answer_before_the_next_reboot(
     assert desk.later(20) == [10]
     assert desk.fleet.why_no_permission == NO.permission.why
     desk.permission = GO.permission
-    desk.loop.set_timer("fleet", 0)  # as may-reboot does
+    desk.fleet.request()  # as may-reboot does
     assert desk.later(20) == [10]
     assert desk.fleet.why_no_permission == ""
     assert desk.later(DAY) == []

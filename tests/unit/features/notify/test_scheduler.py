@@ -33,7 +33,7 @@ class NoticeDesk(Desk):
 
     def begins(self) -> None:
         self.notices = Notices(super().begins(), Decision(trial=self.trial))
-        self.end, self.due = self.notices.end, self.notices.start
+        self.end = self.notices.end
 
     def work(self) -> None:
         for file in self.host.path(FOLDER).glob("*.json"):
