@@ -6,19 +6,19 @@ RUN = PYTHONPATH=agent $(PYTHON)
 
 STORIES = TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest --numprocesses=2 --dist=worksteal --capture=tee-sys -v -raR --reruns=2 --only-rerun=InfrastructureError
 
-.PHONY: help run demo rehearse quick test test-deep test-oldest test-machines test-system test-cluster images test-stories test-arm test-long lint format picture renew bench fleet deb rpm dist clean set-up
+.PHONY: help run demo rehearse quick test test-deep test-oldest test-machines test-system test-cluster images test-stories test-arm test-long long-stories long-matrix long-system long-deep lint format picture renew bench fleet deb rpm dist clean set-up
 
 help:  ## list the targets
 	@sed -n 's/^\([a-z-]*\):.*## /  make \1\t/p' Makefile | expand -t 22
 
-run:  ## trialboot on this machine, from the checkout: inspect and judge once, change nothing
+run:  ## inspect and judge this machine once; changes nothing
 	@packaging/libraries
 	@PYTHONPATH=agent /usr/bin/python3 -B -m trialboot run --once
 
-demo: set-up  ## play the incident on a virtual machine: a bad upgrade is rolled back automatically
+demo: set-up  ## a bad upgrade is rolled back on a virtual machine
 	@$(RUN) -m tests.vm.demo
 
-rehearse: set-up  ## test the kernel of the incident in a small virtual machine: it is refused before any reboot
+rehearse: set-up  ## a bad kernel is refused in a small virtual machine
 	@$(RUN) -m tests.vm.rehearse
 
 # Tests start hundreds of Python processes, which would otherwise each compile the program again.
@@ -29,31 +29,31 @@ quick test test-deep lint renew: export PYTEST_ADDOPTS = -p no:rerunfailures
 
 PLACE = tests/unit/report tests/unit/core/trial/test_machine.py
 
-quick: set-up  ## the tests of one folder or file without thousands of cases: make quick PLACE=tests/unit/report
+quick: set-up  ## the fast tests of one place: PLACE=tests/unit/report
 	$(PYTHON) -m pytest -q -m "not hypothesis and not deep" --numprocesses=2 $(PLACE) tests/unit/test_documents.py tests/unit/test_architecture.py tests/unit/packaging/test_completions.py tests/unit/packaging/test_package_hook.py::test_the_hook_and_the_daemon_know_the_same_packages
 
 # The core's coverage comes from its own tests, without property tests, whose coverage is random.
 # Many of the other tests mostly wait, so four run at a time.
-test: set-up  ## linters, types, import rules, unit tests and tests of this host's kernel: about 5 minutes on 2 cores
+test: set-up  ## linters, types, unit and host tests (6 minutes)
 	@mkdir -p build
 	$(PYTHON) -m pytest -m "core and not hypothesis and not deep" $(addprefix --cov=,agent/trialboot/core $(wildcard agent/trialboot/features/*/rules)) --cov-report= --numprocesses=2 --dist=worksteal tests/unit/core tests/unit/features/*/rules
 	$(PYTHON) -m coverage report --skip-covered --show-missing --fail-under=100
 	$(PYTHON) -m pytest -m "(hypothesis or not core) and not deep" --numprocesses=4 --dist=worksteal
 
-test-deep: set-up  ## the tests with thousands of cases: a power cut at each instant, all accidents of a host, mutated rules, damaged hosts: about 4 minutes
+test-deep: set-up  ## power cuts, the model of accidents, mutants (5 minutes)
 	TRIALBOOT_EXPLORE_DEPTH=5 TRIALBOOT_MUTATIONS=10 $(PYTHON) -m pytest -m deep --numprocesses=2 --dist=worksteal
 
-test-oldest: set-up  ## the tests that need no machine, on Python 3.10 (if one is found) with the oldest libraries
+test-oldest: set-up  ## the unit tests on Python 3.10 with the oldest libraries
 	@packaging/test-oldest
 
-test-machines: test-system test-cluster test-stories  ## the tests that need machines: package managers and systemd in Debian roots, a real cluster of four nodes; on virtual machines a bad update on Debian 12, bad firmware and a good kernel on a rented server with Debian 13, and a rehearsal of the next kernel
+test-machines: test-system test-cluster test-stories  ## CI's tests in containers and virtual machines (1 hour)
 
 test-system: set-up
 	$(RUN) -m tests.system.roots
 	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and not long" --numprocesses=2 --dist=worksteal --durations=10 --ignore=tests/system/cluster tests/system tests/unit/cluster tests/unit/features/fleet
 
 # One process: the tests share a cluster.
-test-cluster: set-up  ## a real Kubernetes cluster in containers: a good update, and bad ones side by side
+test-cluster: set-up  ## the part of them on a real Kubernetes cluster
 	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and not long" --durations=10 tests/system/cluster
 
 images test-stories: export TRIALBOOT_GUESTS = bookworm trixie
@@ -69,51 +69,64 @@ test-stories: set-up
 
 ARM = qemu-system-arm qemu-efi-aarch64 debootstrap
 
-test-arm: set-up  ## an hour or more: an emulated arm64 server with Debian 13 gets a good upgrade and a panic, and rehearses a kernel
+test-arm: set-up  ## the stories on an emulated arm64 server (1 hour)
 	dpkg-query --show $(ARM) > /dev/null 2>&1 || { apt-get -q update && apt-get -q -y install --no-install-recommends $(ARM); }
 	$(STORIES) -m vm tests/vm/test_arm_story.py
 
-test-long: set-up  ## several hours, before each release: all stories on virtual machines and on the cluster, all faults on all hosts, the core one step deeper and all its mutants
+LONG_PARTS = long-stories long-matrix long-system long-deep test-arm
+
+test-long: $(LONG_PARTS)  ## all machine tests (a day); PASSED=FILE makes it resumable
+
+ifdef PASSED
+$(LONG_PARTS): export PYTEST_ADDOPTS = -p tests.resume --passed=$(abspath $(PASSED))
+endif
+
+long-stories: set-up  ## its part with the stories on virtual machines
 	$(PYTHON) -m pytest -m vm --capture=tee-sys -v -raR --reruns=2 --only-rerun=InfrastructureError tests/vm/test_load_stories.py tests/vm/test_healthy_reboots.py tests/vm/test_harness.py
 	$(STORIES) -m "vm and long" tests/vm/test_stories.py tests/vm/test_package_stories.py tests/vm/test_rehearsals.py tests/vm/test_rented_server_story.py
+	$(STORIES) -m vm tests/vm/test_upgrade_story.py tests/vm/test_release_upgrade_story.py tests/vm/test_ubuntu_story.py tests/vm/test_language_story.py tests/vm/test_boot_stories.py tests/vm/test_drill_story.py tests/vm/test_dracut_story.py tests/vm/test_kexec_trial.py tests/vm/test_secure_boot.py tests/vm/test_firmware_stories.py tests/vm/test_raid_story.py tests/vm/test_doctor.py tests/vm/test_boot_loader_story.py tests/vm/test_menu_on_the_esp.py tests/vm/test_installed_again.py tests/vm/test_systemd_boot.py tests/vm/test_lost_one_shots.py tests/vm/test_probation_story.py tests/vm/test_host_story.py
 	TRIALBOOT_GUESTS=trixie $(STORIES) -m vm -k good_upgrade tests/vm/test_stories.py
-	$(STORIES) -m vm tests/vm/test_fleet_story.py tests/vm/test_upgrade_story.py tests/vm/test_release_upgrade_story.py tests/vm/test_ubuntu_story.py tests/vm/test_language_story.py tests/vm/test_boot_stories.py tests/vm/test_drill_story.py tests/vm/test_dracut_story.py tests/vm/test_kexec_trial.py tests/vm/test_secure_boot.py tests/vm/test_firmware_stories.py tests/vm/test_raid_story.py tests/vm/test_doctor.py tests/vm/test_boot_loader_story.py tests/vm/test_menu_on_the_esp.py tests/vm/test_installed_again.py tests/vm/test_systemd_boot.py tests/vm/test_lost_one_shots.py tests/vm/test_probation_story.py tests/vm/test_host_story.py
-	$(STORIES) -m "vm and long" tests/vm/test_hosts.py tests/vm/test_matrix.py
 	TRIALBOOT_GUESTS="bookworm trixie" $(STORIES) -m vm tests/vm/test_carriers_under_uefi.py
+	$(STORIES) -m vm tests/vm/test_fleet_story.py
 	$(STORIES) -m vm tests/vm/test_dnf_story.py
-	$(MAKE) test-arm
+
+long-matrix: set-up  ## its part with each fault on each disk layout
+	$(STORIES) -m "vm and long" tests/vm/test_hosts.py tests/vm/test_matrix.py
+
+long-system: set-up  ## its part in containers and on the cluster
 	$(RUN) -m tests.system.roots
 	TRIALBOOT_DEB=$$(packaging/build-deb build) $(PYTHON) -m pytest -m "system and long" tests/system
-	packaging/test-oldest
+
+long-deep: set-up test-oldest  ## its part with a deeper model and all mutants
 	TRIALBOOT_EXPLORE_DEPTH=6 TRIALBOOT_MUTATIONS=1 $(PYTHON) -m pytest -m deep
 
 lint: set-up  ## only the linters
 	$(PYTHON) -m pytest -q tests/unit/test_linters.py
 
-format: set-up  ## format the code as the linters want it
+format: set-up  ## format the code
 	$(PYTHON) -m ruff format
 
-picture: set-up  ## play the incident on a virtual machine, and draw its terminal: docs/incident.svg
+picture: set-up  ## draw the README's picture from a virtual machine
 	$(RUN) -m tests.vm.picture
 
 renew: PLACE = tests/unit/features/fleet/kubectl tests/unit/screens tests/unit/scenarios tests/unit/packaging/test_completions.py tests/unit/packaging/test_package_hook.py tests/unit/test_architecture.py tests/unit/test_documents.py
-renew: set-up  ## regenerate the files that tests compare with the program: screens, completions, the table of metrics, a diagram; review the diff
+renew: set-up  ## regenerate recorded screens and tables; review the diff
 	TRIALBOOT_RENEW=1 $(PYTHON) -m pytest -q --numprocesses=2 --dist=loadfile -m "not hypothesis and not deep" $(PLACE)
 
-bench: set-up  ## what trialboot costs, compared with its peers: a table, and build/bench.json
+bench: set-up  ## measure what trialboot costs, beside its peers
 	@$(RUN) -m tests.bench
 
-fleet: set-up  ## a bad and a good update on 200 simulated nodes, whoever reboots them: a table, and build/fleet.json
+fleet: set-up  ## simulate a good and a bad update on 200 nodes
 	@$(RUN) -m tests.fleet
 
-deb:  ## the Debian package, into build/; installs only what building needs
+deb:  ## build the .deb into build/
 	@packaging/install-build-depends
 	@packaging/build-deb build
 
-rpm: set-up  ## the package for rpm systems, into build/
+rpm: set-up  ## build the rpm into build/
 	@packaging/build-rpm build
 
-dist:  ## a release, into build/dist; with KEY=FILE, a secret OpenPGP key, it is a signed apt repository too
+dist:  ## build a release into build/dist; KEY=FILE signs it
 	@packaging/install-build-depends rpm gpg gpg-agent
 	@rm -rf build/dist
 	@packaging/build-release build/dist $(if $(KEY),"$(KEY)")
@@ -121,5 +134,5 @@ dist:  ## a release, into build/dist; with KEY=FILE, a secret OpenPGP key, it is
 set-up:
 	@packaging/set-up
 
-clean:  ## remove what was built in the checkout; the cache outside it stays
+clean:  ## remove what was built in the checkout
 	rm -rf build .mypy_cache .ruff_cache .pytest_cache .import_linter_cache agent/.import_linter_cache .hypothesis

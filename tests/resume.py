@@ -1,0 +1,44 @@
+"""A pytest plugin that lets a run of many hours be interrupted and continued.
+
+With `-p tests.resume --passed=FILE`, each test that passes is added to the file, and tests that
+are in it are not run again.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--passed", type=Path, metavar="FILE", help="the tests that have passed")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if file := config.getoption("passed"):
+        config.pluginmanager.register(PassedTests(file, hasattr(config, "workerinput")))
+
+
+class PassedTests:
+    """The file with one test id on each line. Under xdist only the controller writes it."""
+
+    def __init__(self, file: Path, is_xdist_worker: bool) -> None:
+        self._file, self._is_xdist_worker = file, is_xdist_worker
+        self._earlier = set(file.read_text().splitlines()) if file.exists() else set()
+        self._called: set[str] = set()
+
+    def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
+        # Skipped rather than deselected: pytest fails a run in which nothing is left.
+        for item in items:
+            if item.nodeid in self._earlier:
+                item.add_marker(pytest.mark.skip(reason=f"has passed before: {self._file}"))
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if self._is_xdist_worker or not report.passed:
+            return
+        if report.when == "call":
+            self._called.add(report.nodeid)
+        elif report.when == "teardown" and report.nodeid in self._called:
+            with self._file.open("a") as file:
+                print(report.nodeid, file=file)

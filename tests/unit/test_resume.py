@@ -1,0 +1,32 @@
+"""`make test-long PASSED=FILE` continues a run that was interrupted."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+ROOT = Path(__file__).parents[2]
+TESTS = """\
+import pytest
+
+@pytest.fixture
+def broken_teardown():
+    yield
+    raise OSError
+
+def test_good(): pass
+def test_bad(): assert False
+def test_skipped(): pytest.skip()
+def test_teardown(broken_teardown): pass
+"""
+
+
+def test_only_tests_that_passed_are_left_out_of_the_next_run(tmp_path: Path) -> None:
+    (tmp_path / "test_it.py").write_text(TESTS)
+    passed = tmp_path / "passed.txt"
+    options = ["-p", "tests.resume", f"--passed={passed}", "-v", tmp_path]
+    command = [sys.executable, "-m", "pytest", "--rootdir", tmp_path, "-c", "/dev/null", *options]
+    for wanted in ("test_good PASSED", "test_good SKIPPED"):
+        run = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+        assert wanted in run.stdout
+        assert "test_bad FAILED" in run.stdout
+        assert passed.read_text() == "test_it.py::test_good\n"
