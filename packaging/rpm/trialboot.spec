@@ -84,6 +84,7 @@ put 755 %{ours} packaging/rpm/set-up-python
 launcher %{_bindir}/trialboot cli
 launcher %{_sbindir}/trialbootd daemon
 put 644 %{_unitdir} systemd/*.service systemd/*.socket systemd/*.timer
+put 644 %{_unitdir}/trialboot-.service.d systemd/trialboot-.service.d/*.conf
 # The presets of Fedora and RHEL end with «disable *». An operator's own preset still comes first.
 mkdir -p %{buildroot}%{_unitdir}-preset
 printf 'enable %%s\n' %{services} >%{buildroot}%{_unitdir}-preset/85-trialboot.preset

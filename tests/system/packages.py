@@ -27,8 +27,9 @@ STARTED_BY_BOOT = {
     "trialboot-uncover.service",
     "trialbootd.service",
 }
-_UNITS = (Path(__file__).parents[2] / "systemd").glob("trialboot*")
-STARTED_BY_OTHERS = {path.name for path in _UNITS if path.suffix != ".example"} - STARTED_BY_BOOT
+_FILES = (Path(__file__).parents[2] / "systemd").iterdir()
+UNITS = {path.name for path in _FILES if path.suffix in {".service", ".socket", ".timer"}}
+STARTED_BY_OTHERS = UNITS - STARTED_BY_BOOT
 
 
 class Installed:

@@ -23,6 +23,10 @@ from trialboot.writers import store
 
 SYSTEMD = Path(__file__).parents[3] / "systemd"
 SERVICES = sorted(path.name for path in SYSTEMD.glob("*.service"))
+UNITS = sorted(
+    path for kind in ("service", "socket", "timer") for path in SYSTEMD.glob(f"*.{kind}")
+)
+DROP_IN = "trialboot-.service.d/00-base.conf"
 
 # systemd-analyze security, in tenths, 0 is best. It counts 0.3 for PrivateTmp and PrivateDevices,
 # which no unit may have that has to work on a full disk.
@@ -62,6 +66,11 @@ needs_systemd = pytest.mark.skipif(ANALYZE is None, reason="systemd-analyze is n
 
 
 def _options(name: str) -> dict[str, list[str]]:
+    """Return the options of a service, with those of the drop-in if that matches its name."""
+    return _section(name) | (_section(DROP_IN) if name.startswith("trialboot-") else {})
+
+
+def _section(name: str) -> dict[str, list[str]]:
     """Read a [Service] section; an option may stand there several times."""
     found: dict[str, list[str]] = {}
     for line in (SYSTEMD / name).read_text().partition("[Service]")[2].splitlines():
@@ -88,11 +97,47 @@ def test_every_unit_has_a_budget() -> None:
 
 @needs_systemd
 def test_the_units_load() -> None:
-    units = sorted(
-        [*SYSTEMD.glob("*.service"), *SYSTEMD.glob("*.socket"), *SYSTEMD.glob("*.timer")]
-    )
-    done = _analyze("verify", "--man=no", *map(str, units))
+    done = _analyze("verify", "--man=no", *map(str, UNITS))
     assert (done.returncode, done.stderr) == (0, "")
+
+
+def test_no_unit_sets_what_the_drop_in_would_override() -> None:
+    workers = [name for name in SERVICES if name.startswith("trialboot-")]
+    assert [name for name in workers if _section(name).keys() & _section(DROP_IN).keys()] == []
+
+
+@pytest.mark.parametrize("name", SERVICES)
+def test_every_service_has_the_shared_settings(name: str) -> None:
+    assert _section(DROP_IN).items() <= _options(name).items()
+
+
+def _manual_rows() -> dict[str, list[str]]:
+    """Return the cells of each row of the table in trialbootd(8), by the unit's full name."""
+    page = (SYSTEMD.parent / "docs/man/trialbootd.8.md").read_text()
+    table = page.partition("\n# UNITS\n")[2].partition("\n# ")[0]
+    rows = re.findall(r"^\| \*(\S+)\* \| (.*) \|$", table, re.MULTILINE)
+    assert len(dict(rows)) == len(rows)
+    return {_full_name(name): cells.split(" | ") for name, cells in rows}
+
+
+def _full_name(short: str) -> str:
+    name = short if short == "trialbootd" else f"trialboot-{short}"
+    return name if "." in name else f"{name}.service"
+
+
+def test_manual_has_one_row_for_each_unit() -> None:
+    assert sorted(_manual_rows()) == [path.name for path in UNITS]
+
+
+@pytest.mark.parametrize("name", SERVICES)
+def test_manual_lists_the_privileges_of_each_service(name: str) -> None:
+    options = _options(name)
+    capabilities = " ".join(options["CapabilityBoundingSet"]).lower().split()
+    privileges = {capability.removeprefix("cap_") for capability in capabilities}
+    if "AF_INET" in options["RestrictAddressFamilies"][0] and "IPAddressDeny" not in options:
+        privileges.add("network")
+    _, listed, _ = _manual_rows()[name]
+    assert set(listed.split(", ")) == (privileges or {"none"})
 
 
 @needs_systemd
@@ -111,7 +156,7 @@ def test_units_of_the_early_boot_run_scripts(name: str) -> None:
 
 def test_kept_trees_are_unmounted_for_the_whole_host_before_any_service() -> None:
     private = ("Private", "Protect", "Read", "Bind", "Temporary", "Inaccessible", "Proc")
-    assert [key for key in _options(UNCOVER) if key.startswith(private)] == ["PrivateUsers"]
+    assert [key for key in _options(UNCOVER) if key.startswith(private)] == []
     assert "\nBefore=sysinit.target " in (SYSTEMD / UNCOVER).read_text()
     assert f"\nWants={UNCOVER}\nAfter={UNCOVER}\n" in (SYSTEMD / "trialbootd.service").read_text()
 
@@ -176,7 +221,7 @@ def _starts_python(root: Path, name: str) -> bool:
 def test_a_unit_needs_no_user_namespace_and_logs_by_its_own_name(name: str) -> None:
     """Many hosts allow none: user.max_user_namespaces is 0."""
     options = _options(name)
-    assert (options["PrivateUsers"], options["SyslogIdentifier"]) == (["no"], ["%N"])
+    assert (options.get("PrivateUsers"), options["SyslogIdentifier"]) == (None, ["%N"])
 
 
 @pytest.mark.parametrize("name", SERVICES)

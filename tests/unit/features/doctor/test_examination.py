@@ -148,9 +148,10 @@ def test_programs_that_no_kernel_can_be_asked_about_are_told(tmp_path: Path) -> 
 
 def test_unit_without_its_link_is_disabled(tmp_path: Path) -> None:
     host = debian(tmp_path)
-    for unit in (Path(__file__).parents[4] / "systemd").glob("trialboot*"):
-        if unit.suffix != ".example":
-            host.write(f"/usr/lib/systemd/system/{unit.name}", unit.read_text())
+    source = Path(__file__).parents[4] / "systemd"
+    for file in (*source.glob("trialboot*"), *source.glob("trialboot*/*.conf")):
+        if file.is_file() and file.suffix != ".example":
+            host.write(f"/usr/lib/systemd/system/{file.relative_to(source)}", file.read_text())
     assert set(look(host).disabled) == STARTED_BY_BOOT
     host.write("/etc/systemd/system/multi-user.target.wants/trialbootd.service", "")
     host.write("/usr/lib/systemd/system/sysinit.target.wants/trialboot-mark.service", "")

@@ -45,6 +45,8 @@ _ZSH: Final = "/usr/local/share/zsh/site-functions"
 _WATCHDOG: Final = "packaging/watchdog"
 
 PLACES: Final = (
+    # Before the services, so that none of them is ever installed without it.
+    Placement("systemd", "trialboot-.service.d/*.conf", _UNITS),
     Placement("systemd", "*.service", _UNITS),
     Placement("systemd", "*.socket", _UNITS),
     Placement("systemd", "*.timer", _UNITS),
