@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 
 from tests.fakes.folder import folder_host
-from tests.unit.core.trial import test_machine as trials
-from tests.unit.report.test_state import AT, outlook
+from tests.unit.core.trial import samples as trials
+from tests.unit.report.states import AT, outlook
 from trialboot.core.facts import Unknown
 from trialboot.core.trial.values import Decision, Trial
 from trialboot.report import state as report

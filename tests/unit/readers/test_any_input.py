@@ -14,15 +14,13 @@ from tests.fakes.damage import damaged
 from tests.fakes.kernel_images import kernel_image, plain_image
 from tests.fakes.module_files import module, note
 from tests.fakes.netlink_messages import bpf_filter, device
-from tests.unit.core.formats.test_compressed import PACKED, cut
-from tests.unit.core.formats.test_rpm_header import KERNEL, header
+from tests.unit.core.formats.compressed_files import PACKED, cut
+from tests.unit.core.formats.rpm_headers import KERNEL, header
 from tests.unit.readers.cni.nodes import CILIUM
-from tests.unit.readers.cni.test_configuration import CALICO
-from tests.unit.readers.cni.test_logs import BOOT
-from tests.unit.readers.equipment.test_devlink import FOUND, WAITING, ended
-from tests.unit.readers.equipment.test_devlink import kernel as kernel_of
-from tests.unit.readers.test_packages import RECORD, TEXT
-from tests.unit.readers.test_spool import WHOLE
+from tests.unit.readers.cni.samples import BOOT, CALICO
+from tests.unit.readers.equipment.devlink_answers import FOUND, WAITING, ended
+from tests.unit.readers.equipment.devlink_answers import kernel as kernel_of
+from tests.unit.readers.package_records import RECORD, TEXT, WHOLE
 from trialboot.core.errors import HostError
 from trialboot.core.formats import elf, newc, pe
 from trialboot.core.formats import kernel_image as kernelimage
