@@ -13,6 +13,9 @@ from tests.system.kubeserver import kube_server
 from trialboot.core.loaders.menu import GRUBS, SYSTEMD_BOOT, Menu
 from trialboot.core.timestamp import NEVER, Timestamp, timestamp_of
 
+# pytest explains a failed assert only in tests, and in the support modules that are named here.
+pytest.register_assert_rewrite("tests.system.armed_grub", "tests.system.service_checks")
+
 # Screens are compared as text, whatever the terminal of those who run the tests.
 os.environ["NO_COLOR"] = "1"
 

@@ -5,15 +5,13 @@ over the same folder. What is read without an end or waited for would show here 
 """
 
 import atexit
-import io
-import json
 import os
 import shutil
 import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, redirect_stderr, redirect_stdout, suppress
+from contextlib import contextmanager, suppress
 from functools import lru_cache
 from pathlib import Path
 from typing import Final
@@ -23,17 +21,12 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from tests.unit.boot_hosts import FEDORA_NEW, MACHINE
+from tests.unit.scenarios import whole_nodes
+from tests.unit.scenarios.all_readers import look
 from tests.unit.scenarios.node import ICE, LOADED, NEW, OLD, Node
-from tests.unit.scenarios.test_scenarios import STORIES
-from tests.unit.scenarios.test_scenarios import pytestmark as needs_kmod
-from trialboot.cli import commands as cli
-from trialboot.core.errors import TrialbootError
-from trialboot.core.facts import BootId
 from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
-from trialboot.daemon.package_runs import PackageRuns
-from trialboot.workers import snapshot
 
-pytestmark = [*needs_kmod, pytest.mark.deep]
+pytestmark = [*whole_nodes.REQUIREMENTS, pytest.mark.deep]
 
 STATE: Final = "/var/lib/trialboot"
 HUGE: Final = 5 << 20
@@ -102,7 +95,7 @@ def good(story: str) -> Node:
     """Make a good host, once a run: each example spoils a copy of it."""
     root = Path(tempfile.mkdtemp(prefix="good-host-"))
     atexit.register(shutil.rmtree, root, ignore_errors=True)
-    host = STORIES[story](root)
+    host = getattr(whole_nodes, story)(root)
     host.write(f"{STATE}/packages.json", '{"format": 1, "value": []}')
     host.write(f"{STATE}/transactions.json", '{"format": 1, "value": []}')
     host.write(f"{STATE}/spool/0000000001.00-7-begin.ev", "v=1\nevent=begin\nup=1.0\nend\n")
@@ -123,22 +116,6 @@ def spoiled(story: str, *harms: tuple[str, Harm]) -> Iterator[Node]:
                 place.parent.mkdir(parents=True, exist_ok=True)
                 harm(place)
         yield Node(root)
-
-
-def look(host: Node) -> int:
-    """Look in all three ways; give the exit code of the first."""
-    screen = io.TextIOWrapper(io.BytesIO(), encoding="utf-8")
-    with redirect_stdout(screen), redirect_stderr(io.StringIO()):
-        code = cli.main(["next", "--now", "--json"], host.host)
-    screen.flush()
-    if code == 0:
-        screen.seek(0)
-        assert json.load(screen)["format"] == 1
-    with suppress(TrialbootError):
-        snapshot.work(host.host)
-    with suppress(TrialbootError):
-        PackageRuns(host.host, BootId("b")).add_notes()
-    return code
 
 
 # --- the harms ----------------------------------------------------------------------------------
@@ -296,8 +273,8 @@ def test_one_or_two_spoiled_files_give_an_answer_or_a_typed_error(
 LOOKS: Final = """
 import resource, sys
 from pathlib import Path
+from tests.unit.scenarios.all_readers import look
 from tests.unit.scenarios.node import Node
-from tests.unit.test_hostile_hosts import look
 look(Node(Path(sys.argv[1])))
 print(resource.getrusage(resource.RUSAGE_SELF).ru_maxrss)
 """

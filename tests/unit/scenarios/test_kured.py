@@ -10,7 +10,7 @@ import pytest
 
 from tests.fakes import kured, module_files
 from tests.unit.scenarios.node import NEW
-from tests.unit.scenarios.test_scenarios import armed_for_a_trial, rolled_back_and_still_wanted
+from tests.unit.scenarios.whole_nodes import armed_for_a_trial, rolled_back_and_still_wanted
 from tests.unit.workers.debian_host import NEXT_BOOT
 from trialboot.cli import state_now
 from trialboot.core.facts import BootId

@@ -15,7 +15,6 @@ from typing import Any, Final
 
 import pytest
 
-from tests.fakes import module_files
 from tests.fakes.boot_programs import (
     core_image,
     installed,
@@ -26,7 +25,7 @@ from tests.fakes.boot_programs import (
 )
 from tests.fakes.kernel_images import kernel_image
 from tests.unit import boot_hosts
-from tests.unit.boot_hosts import FEDORA_NEW, FEDORA_OLD, MACHINE, SPLIT
+from tests.unit.boot_hosts import MACHINE, SPLIT
 from tests.unit.loaders.efi_host import DEBIAN, UDEV
 from tests.unit.loaders.host_folder import UUID
 from tests.unit.recorded import compare
@@ -43,20 +42,25 @@ from tests.unit.scenarios.node import (
     node,
     observed,
 )
+from tests.unit.scenarios.whole_nodes import (
+    REQUIREMENTS,
+    TOP,
+    armed_for_a_trial,
+    armed_node,
+    fedora,
+    put_ours_into_the_menu,
+    rolled_back_and_still_wanted,
+    systemd_boot,
+)
 from tests.unit.workers.debian_host import ARGUMENTS, NEXT_BOOT, menu_of
 from trialboot.cli import commands as cli
 from trialboot.cli import state_now
 from trialboot.core.loaders.efi import format_number, format_option, format_order
 from trialboot.core.loaders.grub import format_environment
-from trialboot.core.loaders.menu import BOOT_WORD, KNOWN_GOOD
 from trialboot.core.loaders.systemd_boot import LOADER_VENDOR
-from trialboot.core.trial.values import Choice, Condemned, Trial
-from trialboot.core.words import Phase
-from trialboot.readers.equipment.devlink import read_devlink
 from trialboot.report import state_file
 
 HERE: Final = Path(__file__).parent
-TOP: Final = f"gnulinux-simple-{UUID}"
 ENTRY_OF_OLD: Final = f"gnulinux-advanced-{UUID}>gnulinux-{OLD}-advanced-{UUID}"
 REBUILT: Final = "#1 SMP PREEMPT_DYNAMIC Debian 6.1.170-3 (2025-09-28)"
 
@@ -278,7 +282,7 @@ def modules_not_installed(host: Node) -> None:
 @story
 def modules_extra_missing_armed(root: Path) -> Node:
     """A kernel that lacks them is refused on an armed node, and the known-good boots."""
-    host, trial = _armed(root, without=EXTRA)
+    host, trial = armed_node(root, without=EXTRA)
     host.decide(trial)
     return host
 
@@ -476,42 +480,10 @@ def _on_merged_usr(host: Node, image: str) -> Node:
     return host
 
 
-@story
-def fedora(root: Path) -> Node:
-    """Fedora: entries from /boot/loader/entries, and a saved default."""
-    boot_hosts.fedora(root, saved_entry=f"{MACHINE}-{FEDORA_OLD}")
-    host = furnish(Node(root, initrd="/boot/initramfs-{}.img"), FEDORA_OLD, FEDORA_NEW)
-    host.boots(
-        FEDORA_OLD,
-        command_line=f"BOOT_IMAGE=(hd0,gpt2)/vmlinuz-{FEDORA_OLD} "
-        "root=/dev/mapper/fedora-root ro rhgb quiet skew_tick=1",
-    )
-    host.look()
-    saved = boot_hosts.block(saved_entry=f"{MACHINE}-{FEDORA_NEW}", boot_success="1")
-    host.write("/boot/grub2/grubenv", saved)
-    return host
+story(fedora)
 
 
-@story
-def systemd_boot(root: Path) -> Node:
-    """Debian with systemd-boot: the newest entry of the ESP, unless a setting says else."""
-    selected = f"{MACHINE}-{OLD}.conf"
-    boot_hosts.systemd_boot(root, LoaderEntryDefault=selected, LoaderEntrySelected=selected)
-    esp = f"/boot/efi/{MACHINE}/{{0}}"
-    host = Node(root, image=f"{esp}/linux", initrd=f"{esp}/initrd.img-{{0}}")
-    furnish(host, OLD, NEW)
-    line = (
-        f"initrd=\\{MACHINE}\\{OLD}\\initrd.img-{OLD} root=UUID=a ro systemd.machine_id={MACHINE}"
-    )
-    host.boots(OLD, command_line=line)
-    mounts = (root / "proc/self/mountinfo").read_text(encoding="utf-8")
-    host.write("/proc/self/mountinfo", f"{mounts}40 1 8:9 / /boot/efi rw - vfat /dev/sda9 rw\n")
-    host.look()
-    boot_hosts.BootHost(root).efi(
-        LoaderInfo="systemd-boot 257.9-1~deb13u1", LoaderEntrySelected=selected
-    )
-    (root / f"sys/firmware/efi/efivars/LoaderEntryDefault-{LOADER_VENDOR}").unlink()
-    return host
+story(systemd_boot)
 
 
 @story
@@ -649,64 +621,16 @@ def sign(host: Node, release: str, signature: int) -> None:
 # --- an armed node ------------------------------------------------------------------------------
 
 
-def _armed(root: Path, once: str = "", **brought: Any) -> tuple[Node, Trial]:
-    """Make an armed node that was upgraded since: its known-good is the default of the menu."""
-    host = node(root)
-    trial = host.prove()
-    host.install_next(**brought)
-    _put_ours_into_the_menu(host, trial, once)
-    return host, trial
+story(armed_for_a_trial)
 
 
-def _put_ours_into_the_menu(host: Node, trial: Trial, once: str = "") -> None:
-    """Do what 09_trialboot and the pin worker do: our entry first, and the saved default."""
-    assert trial.known_good is not None
-    fingerprint = trial.known_good.fingerprint
-    ours = (
-        "set trialboot_host_default='0'\n"
-        f"menuentry 'trialboot: known-good' --id '{KNOWN_GOOD}' {{\n"
-        f"\tlinux\t/trialboot/{fingerprint}/vmlinuz {ARGUMENTS} {BOOT_WORD}={fingerprint}\n"
-        f"\tinitrd\t/trialboot/{fingerprint}/initrd.img\n}}\n"
-    )
-    place = host.root / "boot/grub/grub.cfg"
-    menu = place.read_text().replace('default="0"', 'default="${saved_entry}"')
-    cut = menu.index("menuentry 'Debian")
-    host.write("/boot/grub/grub.cfg", menu[:cut] + ours + menu[cut:])
-    values = {"saved_entry": KNOWN_GOOD, **({"next_entry": once} if once else {})}
-    host.write("/boot/grub/grubenv", format_environment(values))
-
-
-@story
-def armed_for_a_trial(root: Path) -> Node:
-    host, trial = _armed(root, once=TOP)
-    host.decide(trial)
-    return host
-
-
-@story
-def rolled_back_and_still_wanted(root: Path) -> Node:
-    """The trial of NEW failed; the node runs its known-good, and packages still want NEW."""
-    host, trial = _armed(root)
-    good = trial.known_good
-    assert good is not None
-    line = f"BOOT_IMAGE=/trialboot/{good.fingerprint}/vmlinuz {ARGUMENTS}"
-    host.boots(OLD, boot=NEXT_BOOT, command_line=f"{line} {BOOT_WORD}={good.fingerprint}")
-    wanted = host.look().wanted
-    assert isinstance(wanted, Choice)
-    bad = Condemned(
-        fingerprint=wanted.boot_set.fingerprint,
-        release=NEW,
-        why="checks failed: attachments",
-        at="2026-01-02T11:00:00Z",
-    )
-    host.remember(replace(trial, phase=Phase.RECOVERED, condemned=(bad,)))
-    return host
+story(rolled_back_and_still_wanted)
 
 
 @story
 def known_good_is_damaged(root: Path) -> Node:
     """The known-good's kernel package was purged, and with it the modules in /lib/modules."""
-    host, trial = _armed(root, once=TOP)
+    host, trial = armed_node(root, once=TOP)
     host.decide(trial)
     host.remove(f"/boot/vmlinuz-{OLD}")
     shutil.rmtree(root / f"lib/modules/{OLD}")
@@ -716,7 +640,7 @@ def known_good_is_damaged(root: Path) -> Node:
 @story
 def somebody_made_another_entry_the_default(root: Path) -> Node:
     """A postinst ran grub-set-default: it is wanted, by a trial, and not the default."""
-    host, _ = _armed(root)
+    host, _ = armed_node(root)
     host.write("/boot/grub/grubenv", format_environment({"saved_entry": TOP}))
     return host
 
@@ -725,7 +649,7 @@ def somebody_made_another_entry_the_default(root: Path) -> Node:
 def somebody_removed_the_environment_block(host: Node) -> None:
     """With it the default went: the first entry of the menu boots, which is ours by chance."""
     trial = host.prove()
-    _put_ours_into_the_menu(host, trial)
+    put_ours_into_the_menu(host, trial)
     (host.root / "boot/grub/grubenv").unlink(missing_ok=True)
 
 
@@ -737,12 +661,7 @@ def known_good_lacks_its_entry(host: Node) -> None:
 
 # --- the texts ----------------------------------------------------------------------------------
 
-MISSING: Final = [name for name in ("depmod",) if not module_files.program(name)]
-OWN_DEVICES: Final = read_devlink()
-pytestmark = [
-    pytest.mark.skipif(bool(MISSING), reason="kmod is not installed: no kernel has its indexes"),
-    pytest.mark.skipif(OWN_DEVICES != ((), ()), reason=f"devlink of this machine: {OWN_DEVICES}"),
-]
+pytestmark = REQUIREMENTS
 
 
 @pytest.mark.parametrize("name", STORIES)

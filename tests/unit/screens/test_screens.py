@@ -9,8 +9,8 @@ import json
 import re
 import shutil
 import tempfile
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import redirect_stderr, redirect_stdout
+from collections.abc import Callable, Mapping
+from contextlib import redirect_stdout
 from pathlib import Path
 from typing import Any, Final
 
@@ -24,6 +24,11 @@ from tests.unit.loaders.host_folder import UUID
 from tests.unit.scenarios.node import NEW, OLD
 from tests.unit.screens.life import Life, Load, life
 from tests.unit.screens.reader import Terminal, as_nobody, terminal_of
+from tests.unit.screens.steady_nodes import (
+    steady_with_a_known_good,
+    steady_with_somebodys_one_shot,
+)
+from tests.unit.screens.transcripts import COMMANDS, run, screens_of
 from tests.unit.screens.verdicts import (
     BARE,
     ILL_POD,
@@ -37,7 +42,6 @@ from trialboot.cli import arming, configuration, may_reboot, standalone  # noqa:
 from trialboot.cli import commands as cli
 from trialboot.cli.terminal import print_screen
 from trialboot.cli.verdict_report import verdict_screen
-from trialboot.core.loaders.grub import format_environment
 from trialboot.core.trial.events import Held, Recalled, Retried
 from trialboot.core.trial.values import MAX_MOMENTS
 from trialboot.core.verify.verdict import Verdict
@@ -50,7 +54,6 @@ from trialboot.writers.contracts import CONTRACTS
 
 HERE: Final = Path(__file__).parent
 WIDTH: Final = 80
-COMMANDS: Final = ("status", "next", "why", "may-reboot", "history")
 FOR_EVERYBODY: Final = tuple(
     f"trialboot {verb}"
     for verb in ("status", "next", "why", "may-reboot", "fleet", "doctor", "config")
@@ -110,13 +113,7 @@ def steady_in_observe_mode_with_a_change(root: Path) -> Life:
     return node
 
 
-@story
-def steady_with_a_known_good(root: Path) -> Life:
-    node = life(root)
-    node.judge(SOUND)
-    node.arm()
-    node.judge(SOUND)
-    return node
+story(steady_with_a_known_good)
 
 
 @story
@@ -188,17 +185,7 @@ def steady_and_refused_by_the_host(root: Path) -> Life:
     return node
 
 
-@story
-def steady_with_somebodys_one_shot(root: Path) -> Life:
-    """Somebody ran grub-reboot for the host's own entry of the kernel that runs."""
-    node = steady_with_a_known_good(root)
-    node.install_kernel(NEW)
-    node.menu(NEW)
-    advanced = f"gnulinux-advanced-{UUID}>gnulinux-{OLD}-advanced-{UUID}"
-    values = {"saved_entry": "trialboot-known-good", "next_entry": advanced}
-    node.write("/boot/grub/grubenv", format_environment(values))
-    node.observe_changes()
-    return node
+story(steady_with_somebodys_one_shot)
 
 
 @story
@@ -526,42 +513,6 @@ def _rebuild_initrd(node: Life) -> None:
     node.write(f"/boot/initrd.img-{NEW}", "rebuilt")
     node.observe_changes()
     assert node.decision.trial.phase is Phase.ARMED
-
-
-# --- the reader ---------------------------------------------------------------------------------
-
-
-@pytest.fixture
-def root() -> Iterator[Path]:
-    """Give a folder into which everybody may look, as into / of a host."""
-    folder = Path(tempfile.mkdtemp(prefix="trialboot-"))
-    folder.chmod(0o755)
-    yield folder
-    shutil.rmtree(folder)
-
-
-def run(node: Life, command: str, screen: io.StringIO | None = None) -> str:
-    """Run a command, in a terminal unless told otherwise, and give what stands there then."""
-    screen = screen or Terminal()
-    with redirect_stdout(screen), redirect_stderr(screen):
-        code = cli.main(command.split(), node.host)
-    return f"$ trialboot {command}\n{screen.getvalue()}" + (
-        f"[ends with {code}]\n" if code else ""
-    )
-
-
-def screens_of(node: Life, commands: Sequence[str]) -> str:
-    """Give what the commands say, and what is said at the login and after a package run."""
-    commands = [*commands, "fleet"] if node.board else commands
-    parts = [run(node, command) for command in commands]
-    login, notice = (
-        (node.root / f"run/trialboot/{name}").read_text(encoding="utf-8")
-        for name in ("motd", "notice")
-    )
-    parts.append("At the login:\n" + (login or "nothing\n"))
-    if notice != login:
-        parts.append(f"At the end of a package run:\n{notice}")
-    return "\n".join(parts)
 
 
 # --- the same node, when something is wrong with the daemon or with the reader ------------------

@@ -5,15 +5,9 @@ from pathlib import Path
 
 from tests.unit.core.trial.incident import worse
 from tests.unit.scenarios.node import NEW
-from tests.unit.screens.test_screens import (
-    COMMANDS,
-    root,
-    screens_of,
-    steady_with_somebodys_one_shot,
-)
+from tests.unit.screens.steady_nodes import steady_with_somebodys_one_shot
+from tests.unit.screens.transcripts import COMMANDS, screens_of
 from trialboot.core.trial.events import Held
-
-__all__ = ["root"]
 
 NASTY = "\x1b[2J\x9b5m\u202e"
 SHOWN = r"\x1b[2J\x9b5m\u202e"
