@@ -975,9 +975,12 @@ def test_removing_the_package_gives_autoremove_back_even_where_the_loader_refuse
     assert not (node.root / PROTECTED).exists()
 
 
-def test_removing_the_package_from_a_host_that_was_never_armed_says_nothing(node: Node) -> None:
+def test_removing_the_package_from_a_host_that_was_never_armed_says_nothing(
+    node: Node, capfd: pytest.CaptureFixture[str]
+) -> None:
     node.write("/boot/grub/grub.cfg", "no menu at all {")
     uninstall.work(node.host)
+    assert capfd.readouterr() == ("", "")
 
 
 def test_removing_the_package_gives_the_loader_back(node: Node) -> None:
