@@ -2,7 +2,9 @@
 
 from trialboot.config import read_config
 from trialboot.core.errors import ConfigError
+from trialboot.core.facts import Unknown
 from trialboot.core.gate.armed import still_waits
+from trialboot.core.gate.one_shot import FleetSettings, must_ask
 from trialboot.core.trial.values import Trial
 from trialboot.core.words import Phase
 from trialboot.host.door import Host
@@ -11,12 +13,15 @@ from trialboot.writers import store
 
 def asks_others(host: Host) -> bool:
     """Return whether a reboot needs permission here: a board was seen, or a lock is set."""
-    is_member = store.load_membership(host).seen
+    return must_ask(store.load_membership(host), _read_settings(host))
+
+
+def _read_settings(host: Host) -> FleetSettings | Unknown:
     try:
         config = read_config(host)
-    except ConfigError:
-        return is_member
-    return bool(config.fleet.lock) or (is_member and config.node.enabled)
+    except ConfigError as error:
+        return Unknown(str(error))
+    return FleetSettings(has_lock=bool(config.fleet.lock), node_enabled=config.node.enabled)
 
 
 def is_waiting(host: Host, trial: Trial) -> bool:

@@ -9,6 +9,7 @@ from trialboot.core.boot_set import BootSet
 from trialboot.core.errors import VaultError, VaultRoomError
 from trialboot.core.facts import Unknown
 from trialboot.core.loaders.menu import MenuEntry
+from trialboot.core.trial.pinning import boot_set_to_evict
 from trialboot.core.trial.values import Choice
 from trialboot.core.words import shown
 from trialboot.host.bind_mounts import FIRMWARE, MODULES
@@ -49,12 +50,11 @@ def _keep_with_room(
     try:
         boot_sets.keep(host, boot_set, sources, cache)
     except VaultRoomError as error:
-        needed = (boot_set.fingerprint, loader.state().known_good)
-        others = [each for each in boot_sets.kept(host) if each not in needed]
-        if not others:
+        other = boot_set_to_evict(boot_sets.kept(host), boot_set.fingerprint, loader.state())
+        if other is None:
             raise
-        complain(f"{error}; deleting the boot set {shown(others[0])}")
-        boot_sets.drop(host, others[0], cache)
+        complain(f"{error}; deleting the boot set {shown(other)}")
+        boot_sets.drop(host, other, cache)
         _keep_with_room(host, loader, boot_set, sources, cache)
 
 

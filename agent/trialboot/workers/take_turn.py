@@ -3,25 +3,31 @@
 It runs after trialboot-ask.service, whose answer it reads, and before trialboot-kexec.service.
 Without permission it withdraws a one-shot that was set before this node had a fleet. It also
 withdraws ours if other work needs the next boot. A foreign one-shot is never touched. Finally it
-stores which entry should boot, for the next boot to compare.
+stores which entry should boot, for the next boot to compare. Its rules are in `core/gate/turn.py`
+and `core/gate/shutdown.py`.
 """
 
 import sys
 from contextlib import suppress
+from dataclasses import replace
 
 from trialboot.config import is_armed
-from trialboot.core.boot_set import Fingerprint
+from trialboot.core.boot_set import BootSet, Fingerprint
 from trialboot.core.errors import HostError, LoaderError, StoreError, TrialbootError
 from trialboot.core.facts import Unknown
+from trialboot.core.gate import shutdown
 from trialboot.core.gate.armed import armed_candidate
-from trialboot.core.gate.board import Asked, Waiting
+from trialboot.core.gate.board import Asked
+from trialboot.core.gate.one_shot import waiting_record
 from trialboot.core.gate.turn import GoingDown, Move, take_turn
-from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, next_entry, once_of, without_once
-from trialboot.core.trial.actions import Unpin
-from trialboot.core.trial.marks import Foretold, missed_before
-from trialboot.core.trial.standstill import why_not_known_good
-from trialboot.core.trial.values import Choice, Decision, Trial, default_of, guard_of
-from trialboot.core.words import Phase
+from trialboot.core.loaders.menu import (
+    KNOWN_GOOD,
+    Menu,
+    MenuEntry,
+    once_of,
+)
+from trialboot.core.trial.pinning import has_unpin, if_pinned
+from trialboot.core.trial.values import Choice, Decision, Trial
 from trialboot.host.door import Host
 from trialboot.loaders.choice import read_loader
 from trialboot.loaders.interface import Loader
@@ -39,16 +45,17 @@ def work(host: Host) -> None:
     """Set the boot loader, print on the console what boots and why, and store what boots."""
     answer = store.PERMISSION.load(host)
     service.save_if_possible(lambda: store.PERMISSION.remove(host))  # valid for this reboot only
-    decision = store.read_decision(host)
-    if not isinstance(decision, Decision) or not decision.trial.pinned:
+    decision = if_pinned(store.read_decision(host))
+    if decision is None:
         return
     found = read_loader(host)
     if isinstance(found, Unknown):
-        if armed_candidate(decision) and (asks_others(host) or is_waiting(host, decision.trial)):
+        asks, waits = asks_others(host), is_waiting(host, decision.trial)
+        if shutdown.needs_loader(decision, asks=asks, waits=waits):
             raise LoaderError(f"what this reboot boots is not known: {found.why}")
         return
     loader, menu = found
-    if not any(isinstance(action, Unpin) for action in decision.todo):
+    if not has_unpin(decision.todo):
         menu = keep_default(host, loader, menu, decision.trial)
     menu = _check_guard(host, loader, menu, decision.trial)
     menu = _let_try(host, loader, menu, decision, answer if isinstance(answer, Asked) else None)
@@ -58,13 +65,9 @@ def work(host: Host) -> None:
 def keep_default(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
     """Restore the known-good as the default if that was changed; return the resulting menu.
 
-    A package or a person may have changed the default since the last snapshot, to an entry that
-    has not proven itself and would boot again after each panic. If restoring it fails, the
-    shutdown continues, and the console shows why.
+    If restoring it fails, the shutdown continues, and the console shows why.
     """
-    if is_armed(host) is not True or not trial.pinned or trial.known_good is None:
-        return menu
-    if not why_not_known_good(without_once(menu), "", default_of(trial)):
+    if not shutdown.must_restore_default(trial, menu, armed=is_armed(host)):
         return menu
     try:
         loader.make_default(KNOWN_GOOD)
@@ -76,15 +79,9 @@ def keep_default(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
 
 
 def _check_guard(host: Host, loader: Loader, menu: Menu, trial: Trial) -> Menu:
-    """Delete the one-shot of a probation if packages have changed what its entry boots.
-
-    The change is not armed yet, so it would boot without a trial and without permission.
-    """
-    guard = guard_of(trial)
-    entry = next((each for each in menu.entries if guard and each.id == guard.entry), None)
-    if guard is None or entry is None or once_of(menu) != guard.entry:
-        return menu
-    if read_boot_set(HashedFiles(host=host, cache=hash_cache.load(host)), entry) == guard.boot_set:
+    """Delete the one-shot of a probation if packages have changed what its entry boots."""
+    entry = shutdown.guard_entry(trial, menu)
+    if entry is None or shutdown.is_guard_intact(trial, _read_boot_set(host, entry)):
         return menu
     loader.forget_once()
     service.announce(f"«{entry.id}» has changed and is not armed yet: the default boots")
@@ -98,20 +95,17 @@ def _let_try(
     candidate = armed_candidate(decision)
     if candidate is None:
         return menu
-    asks, waits, needed = asks_others(host), is_waiting(host, decision.trial), _read_need(host)
-    if not (asks or waits or needed or decision.trial.hold):
-        return menu
     turn = take_turn(
         GoingDown(
             armed=is_armed(host),
-            asks=asks,
-            waits=waits,
+            asks=asks_others(host),
+            waits=is_waiting(host, decision.trial),
             decision=decision,
             answer=answer,
             once=once_of(menu),
-            against_default=why_not_known_good(without_once(menu), "", decision.trial.known_good),
+            against_default=shutdown.why_wrong_default(menu, decision.trial.known_good),
             loads=_loads(host, menu, candidate, answer),
-            needed_by=needed,
+            needed_by=_read_need(host),
             learned=decision.trial.boot == host.boot_id(),
         )
     )
@@ -130,54 +124,39 @@ def _read_need(host: Host) -> str:
 
 
 def _foretell(host: Host, menu: Menu, trial: Trial) -> None:
-    """Store which entry should boot next, if that is known.
-
-    Until the trial knows what runs, the record that led to this boot stays, because it shows
-    whether an armed candidate was started.
-    """
+    """Store which entry should boot next, if that is known."""
     boot = host.boot_id()
-    ran = trial.running.entry if trial.running and trial.boot == boot else None
     before = read_foretold(host, boot)
-    if before and ran is None and trial.phase is Phase.ARMED:
+    if shutdown.keeps_prediction(trial, boot, before):
         return
-    following = next_entry(menu)
-    if isinstance(following, Unknown):
+    foretold = shutdown.prediction(menu, trial, boot, before)
+    if foretold is None:
         FORETOLD.remove(host)
         return
-    foretold = Foretold(
-        boot=boot,
-        entry=following.entry.id,
-        once=bool(menu.once),
-        missed=missed_before(before, ran),
-        behind=way_back.find_behind(host, menu, trial.known_good),
-        partitions=way_back.boot_partitions(host),
-    )
-    foretell(host, foretold)
+    behind = way_back.find_behind(host, menu, trial.known_good)
+    foretell(host, replace(foretold, behind=behind, partitions=way_back.boot_partitions(host)))
 
 
 def _loads(
     host: Host, menu: Menu, candidate: Choice, answer: Asked | None
 ) -> Fingerprint | Unknown:
     """Return the fingerprint of what the candidate's entry loads; Unknown without permission."""
-    entry = next((entry for entry in menu.entries if entry.id == candidate.entry), None)
-    if entry is None:
-        return Unknown(f"the boot menu has no entry «{candidate.entry}» any more")
-    if answer is None or not answer.permission.is_given:
-        return Unknown("not looked at")
-    found = read_boot_set(HashedFiles(host=host, cache=hash_cache.load(host)), entry)
+    entry = shutdown.permitted_entry(menu, candidate, answer)
+    found = entry if isinstance(entry, Unknown) else _read_boot_set(host, entry)
     return found if isinstance(found, Unknown) else found.fingerprint
+
+
+def _read_boot_set(host: Host, entry: MenuEntry) -> BootSet | Unknown:
+    return read_boot_set(HashedFiles(host=host, cache=hash_cache.load(host)), entry)
 
 
 def _perform(host: Host, loader: Loader, move: Move, candidate: Choice) -> None:
     release = candidate.boot_set.release
     try:
-        match move:
-            case Move.TAKE:
-                _take(host, loader, candidate)
-            case Move.TAKE_BACK:
-                _take_back(host, loader, candidate)
-            case Move.STAY:
-                return
+        if move is Move.TAKE:
+            _take(host, loader, candidate)
+        elif move is Move.TAKE_BACK:
+            _take_back(host, loader, candidate)
     except (TrialbootError, OSError) as error:
         failed = "waits" if move is Move.TAKE else "may boot without permission"
         raise HostError(f"{release} {failed}: {error}") from error
@@ -200,9 +179,8 @@ def _take(host: Host, loader: Loader, candidate: Choice) -> None:
 
 def _take_back(host: Host, loader: Loader, candidate: Choice) -> None:
     """Store that the candidate waits, then delete its one-shot."""
-    waiting = Waiting(entry=candidate.entry, fingerprint=candidate.boot_set.fingerprint)
     # If this cannot be stored it still waits, because it never had permission (`still_waits`).
-    service.save_if_possible(lambda: store.WAITING.save(host, waiting))
+    service.save_if_possible(lambda: store.WAITING.save(host, waiting_record(candidate)))
     loader.forget_once()
 
 

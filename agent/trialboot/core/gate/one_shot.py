@@ -1,0 +1,66 @@
+"""Decides whether the pin worker sets a one-shot at once, lets it wait, or leaves another's."""
+
+from trialboot.core.dataclass import dataclass
+from trialboot.core.facts import EntryId, Unknown
+from trialboot.core.gate.board import Membership, Waiting
+from trialboot.core.loaders.menu import Menu, Resolved, next_entry
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.values import Choice, Trial, guard_of
+from trialboot.core.words import Phase
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FleetSettings:
+    """The settings that decide whether a node asks others."""
+
+    has_lock: bool
+    """A FleetLock server is configured."""
+    node_enabled: bool
+    """trialboot may use the API server, which has the rollout board."""
+
+
+def must_ask(membership: Membership, settings: FleetSettings | Unknown) -> bool:
+    """Return whether a reboot needs permission: a board was seen, or a lock is set."""
+    if isinstance(settings, Unknown):
+        return membership.seen
+    return settings.has_lock or (membership.seen and settings.node_enabled)
+
+
+def new_foreign_one_shot(
+    menu: Menu, outlook: Outlook | Unknown | None, trial: Trial
+) -> EntryId | None:
+    """Return the entry that somebody has set to boot once since the snapshot; ours then waits.
+
+    A boot set is kept between the snapshot and this check, which may take a minute. A one-shot
+    that the snapshot has seen is not new: the decision has taken it into account.
+    """
+    if not isinstance(outlook, Outlook) or isinstance(outlook.once, Unknown):
+        return None
+    once = next_entry(menu)
+    if not menu.once or not isinstance(once, Resolved):
+        return None
+    ours = (outlook.once, trial.candidate, trial.replaced, trial.drill, guard_of(trial))
+    return None if once.entry.id in {each.entry for each in ours if each} else once.entry.id
+
+
+def deferred_one_shot(trial: Trial, *, asks: bool) -> Waiting | None:
+    """Return the record to store instead of a one-shot; None if the boot loader gets it at once.
+
+    Only a candidate needs permission. The one-shot of a drill or a guard boots the known-good.
+    """
+    return waiting_record(trial.candidate) if trial.candidate and asks else None
+
+
+def waiting_record(candidate: Choice) -> Waiting:
+    """Return the record that a candidate waits for a reboot with permission."""
+    return Waiting(entry=candidate.entry, fingerprint=candidate.boot_set.fingerprint)
+
+
+def keeps_waiting_record(trial: Trial) -> bool:
+    """Return whether that record stays. Only an armed candidate can wait."""
+    return trial.phase is Phase.ARMED
+
+
+def may_tidy(menu: Menu) -> bool:
+    """Return whether the remains of a consumed one-shot may go. A pending one is not ours."""
+    return not menu.once

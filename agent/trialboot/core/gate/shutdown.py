@@ -1,0 +1,83 @@
+"""Decides what a shutdown corrects in the boot loader, and what it records for the next boot.
+
+Whether the reboot tries the candidate is decided in `turn.py`.
+"""
+
+from trialboot.core.boot_set import BootSet
+from trialboot.core.facts import BootId, EntryId, Unknown
+from trialboot.core.gate.armed import armed_candidate
+from trialboot.core.gate.board import Asked
+from trialboot.core.loaders.menu import Menu, MenuEntry, next_entry, once_of, without_once
+from trialboot.core.trial.marks import Foretold, missed_before
+from trialboot.core.trial.standstill import why_not_known_good
+from trialboot.core.trial.values import Choice, Decision, Trial, default_of, guard_of
+from trialboot.core.words import Phase
+
+
+def needs_loader(decision: Decision, *, asks: bool, waits: bool) -> bool:
+    """Return whether an unreadable boot loader is an error: a candidate needs permission."""
+    return armed_candidate(decision) is not None and (asks or waits)
+
+
+def why_wrong_default(menu: Menu, good: BootSet | None) -> str:
+    """Return why this kept boot set may not boot after the one-shot; empty if it does."""
+    return why_not_known_good(without_once(menu), "", good)
+
+
+def must_restore_default(trial: Trial, menu: Menu, *, armed: bool | Unknown) -> bool:
+    """Return whether our entry must become the default again. Never if the mode is unknown.
+
+    A package or a person may have changed the default since the last snapshot, to an entry that
+    has not proven itself and would boot again after each panic.
+    """
+    is_ours = armed is True and trial.pinned and trial.known_good is not None
+    return is_ours and bool(why_wrong_default(menu, default_of(trial)))
+
+
+def guard_entry(trial: Trial, menu: Menu) -> MenuEntry | None:
+    """Return the entry that the one-shot of a probation boots; None if it is not set."""
+    guard = guard_of(trial)
+    return _entry(menu, guard.entry) if guard and once_of(menu) == guard.entry else None
+
+
+def is_guard_intact(trial: Trial, loads: BootSet | Unknown) -> bool:
+    """Return whether that entry still loads the known-good.
+
+    If not, the one-shot would boot a change that is not armed: without a trial or permission.
+    """
+    guard = guard_of(trial)
+    return guard is not None and loads == guard.boot_set
+
+
+def permitted_entry(menu: Menu, candidate: Choice, answer: Asked | None) -> MenuEntry | Unknown:
+    """Return the candidate's entry if this reboot has permission; only then is it hashed."""
+    entry = _entry(menu, candidate.entry)
+    if entry is None:
+        return Unknown(f"the boot menu has no entry «{candidate.entry}» any more")
+    return entry if answer and answer.permission.is_given else Unknown("not looked at")
+
+
+def _entry(menu: Menu, name: EntryId) -> MenuEntry | None:
+    return next((entry for entry in menu.entries if entry.id == name), None)
+
+
+def keeps_prediction(trial: Trial, boot: BootId, before: Foretold | None) -> bool:
+    """Return whether the prediction that led to this boot stays on disk.
+
+    It stays until the trial knows what runs, because it shows whether an armed candidate was
+    started.
+    """
+    return before is not None and _running(trial, boot) is None and trial.phase is Phase.ARMED
+
+
+def prediction(menu: Menu, trial: Trial, boot: BootId, before: Foretold | None) -> Foretold | None:
+    """Return which entry should boot next; None if that is not known."""
+    following = next_entry(menu)
+    if isinstance(following, Unknown):
+        return None
+    missed = missed_before(before, _running(trial, boot))
+    return Foretold(boot=boot, entry=following.entry.id, once=bool(menu.once), missed=missed)
+
+
+def _running(trial: Trial, boot: BootId) -> EntryId | None:
+    return trial.running.entry if trial.running and trial.boot == boot else None

@@ -1,0 +1,103 @@
+"""Decides which actions the pin worker performs, what the vault keeps, and what a failure means.
+
+The rules for one-shots are in `core/gate/one_shot.py`, the check before an automatic reboot is in
+`rollback_check.py`.
+"""
+
+from collections.abc import Iterable
+from itertools import takewhile
+
+from trialboot.core.boot_set import Fingerprint
+from trialboot.core.errors import LoaderError, TrialbootError, VaultError
+from trialboot.core.facts import Unknown
+from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, MenuEntry, next_entry
+from trialboot.core.trial.actions import (
+    PIN_ACTIONS,
+    Action,
+    ForgetOnce,
+    Keep,
+    Repair,
+    Secure,
+    Unpin,
+)
+from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.words import Phase
+
+
+def pin_actions(decision: Decision) -> tuple[Action, ...]:
+    """Return the actions of one run of the pin worker: all before the first of the daemon's."""
+    return tuple(takewhile(lambda action: isinstance(action, PIN_ACTIONS), decision.todo))
+
+
+def has_unpin(actions: Iterable[Action]) -> bool:
+    """Return whether these actions give the boot loader back to the host."""
+    return any(isinstance(action, Unpin) for action in actions)
+
+
+def if_pinned(record: Decision | Unknown | None) -> Decision | None:
+    """Return the stored decision if it shows that the boot loader's default is ours."""
+    return record if isinstance(record, Decision) and record.trial.pinned else None
+
+
+def is_empty(menu: Menu | Unknown) -> bool:
+    """Return whether a menu was read and has no entry, as if its partition is not mounted."""
+    return isinstance(menu, Menu) and not menu.entries
+
+
+def our_next_entry(menu: Menu) -> MenuEntry | None:
+    """Return the known-good's entry if it is certain that the boot loader starts it next."""
+    found = next_entry(menu)
+    return None if isinstance(found, Unknown) or found.entry.id != KNOWN_GOOD else found.entry
+
+
+# --- the vault ------------------------------------------------------------------------------
+
+
+def needed_boot_sets(trial: Trial) -> set[Fingerprint]:
+    """Return what stays in the vault: the known-good, the one before it and the candidate."""
+    candidate = trial.candidate.boot_set if trial.candidate else None
+    return {each.fingerprint for each in (trial.known_good, trial.previous, candidate) if each}
+
+
+def known_good_first(kept: Iterable[Fingerprint], trial: Trial) -> list[Fingerprint]:
+    """Return the order in which boot sets get space that may be enough for only one."""
+    good = trial.known_good.fingerprint if trial.known_good else None
+    return sorted(kept, key=lambda fingerprint: fingerprint != good)
+
+
+def boot_set_to_evict(
+    kept: Iterable[Fingerprint], keeping: Fingerprint, menu: Menu
+) -> Fingerprint | None:
+    """Return a boot set to delete to make room for `keeping`; never the one of our menu entry."""
+    return next((each for each in kept if each not in {keeping, menu.known_good}), None)
+
+
+# --- failures -------------------------------------------------------------------------------
+
+
+def refusal_without_partition(action: Action, lost: str) -> TrialbootError | None:
+    """Return the error for an action that needs the boot loader's files, which are not mounted.
+
+    Only what a restart does by itself is possible: ending the one-shot and booting the known-good.
+    `lost` says which partition is missing.
+    """
+    if isinstance(action, Secure | ForgetOnce):
+        return None
+    if isinstance(action, Keep):
+        return VaultError(f"{lost}: nothing can be kept for the boot loader")
+    return LoaderError(f"{lost}: the boot loader's files are there")
+
+
+def may_give_back(trial: Trial, failed: Action) -> bool:
+    """Return whether the host may get its default back after the vault has refused an action.
+
+    That is the last resort for a known-good that cannot be repaired: a boot without a trial is
+    better than a menu that waits for input. But during or after a failed trial, the host's own
+    default is what is tried, or what has failed.
+    """
+    return isinstance(failed, Repair) and trial.phase is Phase.STEADY and not trial.condemned
+
+
+def cleanup_before_giving_back(trial: Trial) -> ForgetOnce:
+    """Return what becomes of the one-shot then: only a drill has one of ours, and others stay."""
+    return ForgetOnce(spent=trial.drill is None)

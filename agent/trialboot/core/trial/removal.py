@@ -1,0 +1,43 @@
+"""Decides what the removal of the package undoes, and what it leaves for a later installation."""
+
+from dataclasses import replace
+
+from trialboot.core.facts import Unknown
+from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, once_of
+from trialboot.core.trial.actions import BootOnce, ForgetOnce, Repair
+from trialboot.core.trial.pinning import if_pinned
+from trialboot.core.trial.values import Decision, default_of, guard_of
+
+
+def is_foreign_one_shot(menu: Menu | Unknown, record: Decision | Unknown | None) -> bool:
+    """Return whether somebody else has set the one-shot, as far as that is known."""
+    if not isinstance(record, Decision):
+        return False
+    trial = record.trial
+    begun = (action for action in record.todo if isinstance(action, BootOnce))
+    ones = (trial.candidate, trial.replaced, trial.drill, guard_of(trial), *begun)
+    ours = {each.entry for each in ones if each}
+    if isinstance(menu, Unknown):  # then its one-shot is unknown, too
+        return not ours and not any(isinstance(action, ForgetOnce) for action in record.todo)
+    once = once_of(menu)
+    return isinstance(once, str) and once not in {KNOWN_GOOD, *ours}
+
+
+def decision_for_reinstall(record: Decision | Unknown | None) -> Decision | None:
+    """Return a decision that first makes the known-good the default again; None if none is needed.
+
+    The record stays, with its failed boot sets: the host's own default may be one of them.
+    """
+    decision = if_pinned(record)
+    if decision is None:
+        return None
+    good = default_of(decision.trial)
+    if good is None or Repair(good) in decision.todo:
+        return None
+    return replace(decision, todo=(Repair(good), *decision.todo))
+
+
+def may_have_pinned(record: Decision | Unknown | None) -> bool:
+    """Return whether the record has a known-good, or cannot be read."""
+    known = record.trial.known_good if isinstance(record, Decision) else record
+    return known is not None

@@ -1,0 +1,39 @@
+"""Decides whether an automatic reboot may happen, after the pin worker has performed `Secure`.
+
+A failed write (a full or read-only /boot, a broken environment block) does not prevent the reboot
+if the files on disk lead to the known-good as it was kept: the default was set and read back when
+the trial was armed, and the loader itself has deleted the one-shot. If they lead elsewhere, lead
+to an edited entry, or are not understood, there is no reboot, and the daemon tries again.
+"""
+
+from collections.abc import Iterable
+
+from trialboot.core.boot_set import BootSet
+from trialboot.core.facts import Unknown
+from trialboot.core.loaders.menu import KNOWN_GOOD, Menu, next_entry
+
+
+def why_rollback_waits(work: str | Unknown) -> str:
+    """Return why a reset must wait for other work; empty if it is certain that there is none."""
+    if not work:
+        return ""
+    why = work.why if isinstance(work, Unknown) else f"{work} must not be cut off"
+    return f"the reboot into the known-good waits: {why}"
+
+
+def why_no_rollback(menu: Menu, good: BootSet, faults: Iterable[str]) -> str:
+    """Return why a restart may not boot this kept boot set; empty if it does.
+
+    `faults` are the missing files and the edits of our menu entry. Empty texts do not count.
+    """
+    reached = next_entry(menu)
+    if isinstance(reached, Unknown):
+        return in_doubt(reached.why)
+    if reached.entry.id != KNOWN_GOOD or menu.known_good != good.fingerprint:
+        return f"a restart would end on «{reached.entry.id}»: {reached.why}"
+    return next((in_doubt(fault) for fault in faults if fault), "")
+
+
+def in_doubt(why: str) -> str:
+    """Return the message that it is not certain what a restart boots."""
+    return f"a restart may not end on the known-good: {why}"

@@ -1,0 +1,84 @@
+"""The pin worker sets a one-shot at once, lets it wait for permission, or leaves another's."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.pinned_trials import (
+    DRILLING,
+    GUARDED,
+    OLDER,
+    ONCE_NEW,
+    ONCE_OLD,
+    ONCE_UNKNOWN,
+    OTHER_DEFAULT,
+    STEADY,
+)
+from tests.unit.core.trial.stalled_trial import MENU, NEW, OLD, OTHER, TRIAL
+from trialboot.core.facts import Unknown
+from trialboot.core.gate import one_shot
+from trialboot.core.gate.board import Membership, Waiting
+from trialboot.core.gate.one_shot import FleetSettings
+from trialboot.core.words import Phase
+
+NONE_SEEN = replace(OUTLOOK, once=None)
+
+
+@pytest.mark.parametrize(
+    ("seen", "settings", "asks"),
+    [
+        (False, FleetSettings(has_lock=False, node_enabled=True), False),
+        (True, FleetSettings(has_lock=False, node_enabled=True), True),
+        (True, FleetSettings(has_lock=False, node_enabled=False), False),
+        (False, FleetSettings(has_lock=True, node_enabled=False), True),
+        (True, Unknown("a syntax error"), True),
+        (False, Unknown("a syntax error"), False),
+    ],
+)
+def test_node_asks_if_it_has_a_lock_or_has_seen_a_board(seen, settings, asks):
+    assert one_shot.must_ask(Membership(seen=seen), settings) is asks
+
+
+@pytest.mark.parametrize(
+    ("menu", "outlook", "trial", "foreign"),
+    [
+        (ONCE_OLD, NONE_SEEN, TRIAL, OLD.id),
+        (MENU, NONE_SEEN, TRIAL, None),
+        (OTHER_DEFAULT, NONE_SEEN, STEADY, None),
+        (ONCE_UNKNOWN, NONE_SEEN, TRIAL, None),
+        (ONCE_NEW, NONE_SEEN, TRIAL, None),
+        (ONCE_OLD, NONE_SEEN, replace(TRIAL, replaced=OLDER), None),
+        (ONCE_OLD, NONE_SEEN, DRILLING, None),
+        (ONCE_NEW, NONE_SEEN, GUARDED, None),
+        (ONCE_OLD, replace(OUTLOOK, once=OLDER), TRIAL, None),
+        (ONCE_OLD, replace(OUTLOOK, once=Unknown("unread")), TRIAL, None),
+        (ONCE_OLD, Unknown("not JSON"), TRIAL, None),
+        (ONCE_OLD, None, TRIAL, None),
+    ],
+)
+def test_foreign_one_shot_is_new_if_the_snapshot_did_not_see_it(menu, outlook, trial, foreign):
+    assert one_shot.new_foreign_one_shot(menu, outlook, trial) == foreign
+
+
+@pytest.mark.parametrize(
+    ("trial", "asks", "waiting"),
+    [
+        (TRIAL, True, Waiting(entry=OTHER.id, fingerprint=NEW.fingerprint)),
+        (TRIAL, False, None),
+        (DRILLING, True, None),
+        (GUARDED, True, None),
+    ],
+)
+def test_only_a_candidate_waits_for_permission(trial, asks, waiting):
+    assert one_shot.deferred_one_shot(trial, asks=asks) == waiting
+
+
+def test_waiting_record_stays_only_while_a_candidate_is_armed():
+    kept = [phase for phase in Phase if one_shot.keeps_waiting_record(replace(TRIAL, phase=phase))]
+    assert kept == [Phase.ARMED]
+
+
+@pytest.mark.parametrize(("menu", "may"), [(MENU, True), (ONCE_OLD, False)])
+def test_tidying_leaves_a_pending_one_shot(menu, may):
+    assert one_shot.may_tidy(menu) is may

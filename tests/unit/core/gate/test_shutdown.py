@@ -1,0 +1,136 @@
+"""What a shutdown corrects in the boot loader, and what it records for the next boot."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.trial.pinned_trials import (
+    CANDIDATE,
+    GUARDED,
+    OLDER,
+    ONCE_NEW,
+    ONCE_OLD,
+    ONCE_UNKNOWN,
+    OTHER_DEFAULT,
+    STEADY,
+)
+from tests.unit.core.trial.stalled_trial import GOOD, MENU, NEW, OLD, OTHER, OWN, TRIAL
+from tests.unit.features.fleet.rules.answers import GO, NO
+from trialboot.core.facts import BootId, Unknown
+from trialboot.core.gate import shutdown
+from trialboot.core.loaders.menu import KNOWN_GOOD
+from trialboot.core.trial.marks import Foretold
+from trialboot.core.trial.values import Decision
+
+NOW = BootId("now")
+BEFORE = Foretold(boot=BootId("before"), entry=KNOWN_GOOD, once=False)
+WITHOUT_NEW = replace(ONCE_NEW, entries=(OWN, OLD))
+
+
+@pytest.mark.parametrize(
+    ("trial", "asks", "waits", "needs"),
+    [
+        (TRIAL, True, False, True),
+        (TRIAL, False, True, True),
+        (TRIAL, False, False, False),
+        (STEADY, True, True, False),
+    ],
+)
+def test_unreadable_loader_matters_if_a_candidate_needs_permission(trial, asks, waits, needs):
+    assert shutdown.needs_loader(Decision(trial=trial), asks=asks, waits=waits) is needs
+
+
+@pytest.mark.parametrize(
+    ("menu", "why"),
+    [(ONCE_NEW, ""), (OTHER_DEFAULT, "the boot loader's default, «new», is not the known-good")],
+)
+def test_default_is_judged_without_the_one_shot(menu, why):
+    assert shutdown.why_wrong_default(menu, GOOD) == why
+
+
+@pytest.mark.parametrize(
+    ("trial", "menu", "armed", "restores"),
+    [
+        (STEADY, OTHER_DEFAULT, True, True),
+        (STEADY, OTHER_DEFAULT, False, False),
+        (STEADY, OTHER_DEFAULT, Unknown("a syntax error"), False),
+        (replace(STEADY, pinned=False), OTHER_DEFAULT, True, False),
+        (replace(STEADY, known_good=None), OTHER_DEFAULT, True, False),
+        (TRIAL, ONCE_NEW, True, False),
+        (GUARDED, ONCE_NEW, True, False),
+        (GUARDED, OTHER_DEFAULT, True, True),
+    ],
+)
+def test_changed_default_is_restored_only_on_a_pinned_armed_host(trial, menu, armed, restores):
+    assert shutdown.must_restore_default(trial, menu, armed=armed) is restores
+
+
+@pytest.mark.parametrize(
+    ("trial", "menu", "entry"),
+    [
+        (GUARDED, ONCE_NEW, OTHER),
+        (GUARDED, MENU, None),
+        (GUARDED, ONCE_OLD, None),
+        (GUARDED, WITHOUT_NEW, None),
+        (TRIAL, ONCE_NEW, None),
+    ],
+)
+def test_guard_is_checked_only_while_its_one_shot_is_set(trial, menu, entry):
+    assert shutdown.guard_entry(trial, menu) == entry
+
+
+@pytest.mark.parametrize(
+    ("trial", "loads", "intact"),
+    [
+        (GUARDED, NEW, True),
+        (GUARDED, replace(NEW, initrd="rebuilt"), False),
+        (GUARDED, Unknown("no kernel"), False),
+        (STEADY, GOOD, False),
+    ],
+)
+def test_guard_is_intact_if_its_entry_loads_the_known_good(trial, loads, intact):
+    assert shutdown.is_guard_intact(trial, loads) is intact
+
+
+@pytest.mark.parametrize(
+    ("menu", "answer", "entry"),
+    [
+        (MENU, GO, OTHER),
+        (MENU, NO, Unknown("not looked at")),
+        (MENU, None, Unknown("not looked at")),
+        (WITHOUT_NEW, GO, Unknown("the boot menu has no entry «new» any more")),
+    ],
+)
+def test_candidate_is_hashed_only_with_permission(menu, answer, entry):
+    assert shutdown.permitted_entry(menu, CANDIDATE, answer) == entry
+
+
+@pytest.mark.parametrize(
+    ("trial", "before", "keeps"),
+    [
+        (replace(TRIAL, boot=NOW), BEFORE, True),
+        (replace(TRIAL, boot=BEFORE.boot, running=OLDER), BEFORE, True),
+        (replace(TRIAL, boot=NOW, running=OLDER), BEFORE, False),
+        (TRIAL, None, False),
+        (STEADY, BEFORE, False),
+    ],
+)
+def test_last_prediction_stays_until_an_armed_trial_knows_what_runs(trial, before, keeps):
+    assert shutdown.keeps_prediction(trial, NOW, before) is keeps
+
+
+@pytest.mark.parametrize(
+    ("menu", "trial", "predicted"),
+    [
+        (ONCE_NEW, TRIAL, Foretold(boot=NOW, entry=OTHER.id, once=True)),
+        (MENU, STEADY, Foretold(boot=NOW, entry=KNOWN_GOOD, once=False)),
+        (
+            MENU,
+            replace(STEADY, boot=NOW, running=OLDER),
+            Foretold(boot=NOW, entry=KNOWN_GOOD, once=False, missed=1),
+        ),
+        (ONCE_UNKNOWN, TRIAL, None),
+    ],
+)
+def test_prediction_names_the_next_entry_and_counts_missed_defaults(menu, trial, predicted):
+    assert shutdown.prediction(menu, trial, NOW, BEFORE) == predicted

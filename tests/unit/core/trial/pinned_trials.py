@@ -1,0 +1,28 @@
+"""Trials and menus of a pinned host, for the rules of the pin and take workers."""
+
+from dataclasses import replace
+
+from tests.unit.core.trial.stalled_trial import GOOD, MENU, NEW, OLD, OTHER
+from trialboot.core.facts import BootId
+from trialboot.core.timestamp import NEVER
+from trialboot.core.trial.actions import Reboot
+from trialboot.core.trial.values import Choice, Drill, Failure, Probation, Trial
+
+CANDIDATE = Choice(entry=OTHER.id, boot_set=NEW)
+OLDER = Choice(entry=OLD.id, boot_set=GOOD)
+STEADY = Trial(known_good=GOOD, pinned=True)
+GUARDED = Trial(
+    known_good=NEW,
+    previous=GOOD,
+    pinned=True,
+    probation=Probation(blessed=CANDIDATE, since=NEVER, guard=OTHER.id),
+)
+DRILLING = replace(
+    STEADY, drill=Drill(failure=Failure.PANIC, at=NEVER, boot=BootId("b"), entry=OLD.id)
+)
+REBOOT = Reboot("worse", BootId("b"))
+
+ONCE_NEW = replace(MENU, once=OTHER.id)
+ONCE_OLD = replace(MENU, once=OLD.id)
+ONCE_UNKNOWN = replace(ONCE_OLD, once_doubt="the block cannot be read")
+OTHER_DEFAULT = replace(MENU, saved=OTHER.id)

@@ -1,0 +1,143 @@
+"""Which actions the pin worker performs, what the vault keeps, and what a failure means."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.trial.pinned_trials import (
+    DRILLING,
+    GUARDED,
+    ONCE_NEW,
+    ONCE_UNKNOWN,
+    OTHER_DEFAULT,
+    REBOOT,
+    STEADY,
+)
+from tests.unit.core.trial.stalled_trial import GOOD, MENU, NEW, OTHER, OWN, TRIAL
+from tests.unit.core.verify.samples import boot_set
+from trialboot.core.errors import LoaderError, VaultError
+from trialboot.core.facts import Unknown
+from trialboot.core.trial import pinning
+from trialboot.core.trial.actions import (
+    BootOnce,
+    ForgetOnce,
+    GiveUp,
+    Keep,
+    PinKnownGood,
+    Repair,
+    Secure,
+    Unpin,
+)
+from trialboot.core.trial.values import Condemned, Decision, Trial
+from trialboot.core.words import Phase
+
+THIRD = boot_set("third")
+FAILED = Condemned(fingerprint=NEW.fingerprint, release="6", why="worse", at="t")
+NEEDS_FILES = (LoaderError, "no /boot: the boot loader's files are there")
+
+
+@pytest.mark.parametrize(
+    ("todo", "performed"),
+    [
+        ((), ()),
+        ((ForgetOnce(), Unpin()), (ForgetOnce(), Unpin())),
+        ((Secure(GOOD), REBOOT, Unpin()), (Secure(GOOD),)),
+        ((REBOOT, Unpin()), ()),
+    ],
+)
+def test_worker_stops_at_the_first_action_of_the_daemon(todo, performed):
+    assert pinning.pin_actions(Decision(trial=TRIAL, todo=todo)) == performed
+
+
+@pytest.mark.parametrize(
+    ("actions", "found"), [((), False), ((ForgetOnce(),), False), ((ForgetOnce(), Unpin()), True)]
+)
+def test_unpin_is_found_among_other_actions(actions, found):
+    assert pinning.has_unpin(actions) is found
+
+
+@pytest.mark.parametrize("record", [None, Unknown("not JSON"), Decision(trial=Trial())])
+def test_only_a_readable_record_shows_a_pinned_loader(record):
+    assert pinning.if_pinned(record) is None
+    assert pinning.if_pinned(Decision(trial=STEADY)) == Decision(trial=STEADY)
+
+
+@pytest.mark.parametrize(
+    ("menu", "empty"), [(MENU, False), (replace(MENU, entries=()), True), (Unknown("odd"), False)]
+)
+def test_menu_that_is_not_understood_is_not_empty(menu, empty):
+    assert pinning.is_empty(menu) is empty
+
+
+@pytest.mark.parametrize(
+    ("menu", "entry"), [(MENU, OWN), (OTHER_DEFAULT, None), (ONCE_NEW, None), (ONCE_UNKNOWN, None)]
+)
+def test_our_entry_is_next_only_if_that_is_certain(menu, entry):
+    assert pinning.our_next_entry(menu) == entry
+
+
+@pytest.mark.parametrize(
+    ("trial", "needed"),
+    [
+        (Trial(), []),
+        (STEADY, [GOOD]),
+        (GUARDED, [GOOD, NEW]),
+        (replace(TRIAL, previous=THIRD), [GOOD, NEW, THIRD]),
+    ],
+)
+def test_vault_keeps_known_good_previous_and_candidate(trial, needed):
+    assert pinning.needed_boot_sets(trial) == {each.fingerprint for each in needed}
+
+
+@pytest.mark.parametrize(
+    ("trial", "order"), [(STEADY, [GOOD, NEW, THIRD]), (Trial(), [NEW, GOOD, THIRD])]
+)
+def test_known_good_gets_space_first(trial, order):
+    kept = [each.fingerprint for each in (NEW, GOOD, THIRD)]
+    assert pinning.known_good_first(kept, trial) == [each.fingerprint for each in order]
+
+
+@pytest.mark.parametrize(
+    ("kept", "evicted"), [([], None), ([GOOD, NEW], None), ([GOOD, NEW, THIRD], THIRD.fingerprint)]
+)
+def test_boot_set_of_our_entry_and_the_one_being_kept_are_never_evicted(kept, evicted):
+    menu = replace(MENU, known_good=GOOD.fingerprint)
+    fingerprints = [each.fingerprint for each in kept]
+    assert pinning.boot_set_to_evict(fingerprints, NEW.fingerprint, menu) == evicted
+
+
+@pytest.mark.parametrize(
+    ("action", "refusal"),
+    [
+        (Secure(GOOD), None),
+        (ForgetOnce(), None),
+        (Keep(NEW, OTHER.id), (VaultError, "no /boot: nothing can be kept for the boot loader")),
+        (PinKnownGood(GOOD), NEEDS_FILES),
+        (BootOnce(OTHER.id), NEEDS_FILES),
+        (Repair(GOOD), NEEDS_FILES),
+        (GiveUp(GOOD), NEEDS_FILES),
+        (Unpin(), NEEDS_FILES),
+    ],
+)
+def test_only_a_rollback_works_without_the_boot_partition(action, refusal):
+    error = pinning.refusal_without_partition(action, "no /boot")
+    assert (error and (type(error), str(error))) == refusal
+
+
+@pytest.mark.parametrize(
+    ("trial", "failed", "may"),
+    [
+        (STEADY, Repair(GOOD), True),
+        (STEADY, PinKnownGood(GOOD), False),
+        (STEADY, Secure(GOOD), False),
+        (replace(STEADY, condemned=(FAILED,)), Repair(GOOD), False),
+        *((replace(STEADY, phase=p), Repair(GOOD), False) for p in Phase if p is not Phase.STEADY),
+    ],
+)
+def test_default_is_given_back_only_after_a_failed_repair_at_rest(trial, failed, may):
+    assert pinning.may_give_back(trial, failed) is may
+
+
+@pytest.mark.parametrize(("trial", "spent"), [(STEADY, True), (DRILLING, False)])
+def test_giving_back_deletes_a_pending_one_shot_only_in_a_drill(trial, spent):
+    assert pinning.cleanup_before_giving_back(trial) == ForgetOnce(spent=spent)

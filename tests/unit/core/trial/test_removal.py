@@ -1,0 +1,88 @@
+"""What the removal of the package undoes, and what it leaves for a later installation."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.trial.pinned_trials import (
+    DRILLING,
+    GUARDED,
+    OLDER,
+    ONCE_NEW,
+    ONCE_OLD,
+    ONCE_UNKNOWN,
+    REBOOT,
+    STEADY,
+)
+from tests.unit.core.trial.stalled_trial import GOOD, MENU, OLD, TRIAL
+from trialboot.core.facts import Unknown
+from trialboot.core.loaders.menu import KNOWN_GOOD
+from trialboot.core.trial.actions import BootOnce, ForgetOnce, Repair
+from trialboot.core.trial.removal import (
+    decision_for_reinstall,
+    is_foreign_one_shot,
+    may_have_pinned,
+)
+from trialboot.core.trial.values import Decision, Trial
+
+UNREAD = Unknown("not understood")
+
+
+@pytest.mark.parametrize(
+    ("menu", "trial", "todo", "foreign"),
+    [
+        (MENU, STEADY, (), False),
+        (ONCE_OLD, STEADY, (REBOOT,), True),
+        (ONCE_OLD, TRIAL, (), True),
+        (ONCE_NEW, TRIAL, (), False),
+        (ONCE_OLD, replace(TRIAL, replaced=OLDER), (), False),
+        (ONCE_OLD, DRILLING, (), False),
+        (ONCE_NEW, GUARDED, (), False),
+        (ONCE_OLD, STEADY, (BootOnce(OLD.id),), False),
+        (replace(MENU, once=KNOWN_GOOD), STEADY, (), False),
+        (ONCE_UNKNOWN, STEADY, (), False),
+        (UNREAD, STEADY, (), True),
+        (UNREAD, STEADY, (REBOOT, ForgetOnce()), False),
+        (UNREAD, TRIAL, (), False),
+    ],
+)
+def test_one_shot_is_foreign_if_the_record_does_not_explain_it(menu, trial, todo, foreign):
+    assert is_foreign_one_shot(menu, Decision(trial=trial, todo=todo)) is foreign
+
+
+@pytest.mark.parametrize("record", [None, UNREAD])
+def test_without_a_record_the_one_shot_may_be_ours(record):
+    assert is_foreign_one_shot(ONCE_OLD, record) is False
+
+
+@pytest.mark.parametrize("trial", [STEADY, GUARDED])
+def test_reinstall_repairs_the_default_before_other_actions(trial):
+    found = decision_for_reinstall(Decision(trial=trial, todo=(REBOOT,)))
+    assert found == Decision(trial=trial, todo=(Repair(GOOD), REBOOT))
+
+
+@pytest.mark.parametrize(
+    "record",
+    [
+        None,
+        UNREAD,
+        Decision(trial=Trial(known_good=GOOD)),
+        Decision(trial=Trial(pinned=True)),
+        Decision(trial=STEADY, todo=(Repair(GOOD),)),
+    ],
+)
+def test_record_stays_if_nothing_is_pinned_or_the_repair_is_stored(record):
+    assert decision_for_reinstall(record) is None
+
+
+@pytest.mark.parametrize(
+    ("record", "may"),
+    [
+        (None, False),
+        (Decision(trial=Trial()), False),
+        (Decision(trial=Trial(known_good=GOOD)), True),
+        (UNREAD, True),
+    ],
+)
+def test_host_may_have_been_pinned_unless_the_record_rules_it_out(record, may):
+    assert may_have_pinned(record) is may
