@@ -2,13 +2,17 @@
 
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import cache
 from itertools import islice
 
 from tests.unit.core.trial.model import Model, Step
+from tests.unit.core.trial.model_menu import NAMES, menu_of
 from tests.unit.core.trial.world import AT, ORDINARY, SETS, Ability, Family, Nature, World
 from trialboot.core.facts import EntryId
 from trialboot.core.gate.armed import armed_candidate, still_waits
 from trialboot.core.gate.board import Asked, Candidate, Claim, Membership, Permission, Waiting
+from trialboot.core.gate.one_shot import deferred_one_shot, keeps_waiting_record, waiting_record
+from trialboot.core.gate.shutdown import must_restore_default, why_wrong_default
 from trialboot.core.gate.turn import GoingDown, Move, boots_ours, take_turn
 from trialboot.core.trial.actions import Action, BootOnce, ForgetOnce
 from trialboot.core.trial.events import FALLBACK, Booted, Event, RolledBack
@@ -33,6 +37,10 @@ CLAIMS = {
 
 class FleetModel(Model):
     """What can happen where reboots need leave, or begin to, or do no longer."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._defaults = cache(self._judge_default)
 
     def roots(self) -> Iterator[Step]:
         for family in FAMILIES:
@@ -72,6 +80,24 @@ class FleetModel(Model):
     def goes_down(self, world: World, *, permission: bool) -> list[Step]:
         """Reboot as systemd does it: ask, then take. The last step is the one without a cut."""
         told = f"a reboot {'with' if permission else 'without'} permission"
+        restores, _ = self._defaults(world.stored, world.default, armed=world.armed)
+        self.demand(world.armed or not restores, "a default is rewritten in observe mode")
+        found = self._ask_and_take(world, told, permission=permission)  # restoring may fail
+        # While actions remain, the model does not know which boot set our entry holds.
+        is_settled = not self.shelf.decisions[world.stored].todo
+        if restores and is_settled and world.drifted and world.loader is Ability.ALL:
+            world = world._replace(default=self.default(world), drifted=False)
+            told = f"{told}; the default is restored"
+            found += self._ask_and_take(world, told, permission=permission)
+        return found
+
+    def _judge_default(self, stored: int, default: str | None, *, armed: bool) -> tuple[bool, str]:
+        """Return whether a shutdown restores the default, and why it is not the known-good."""
+        trial, menu = self.shelf.decisions[stored].trial, menu_of(default, None)
+        restores = must_restore_default(trial, menu, armed=armed)
+        return restores, why_wrong_default(menu, trial.known_good)
+
+    def _ask_and_take(self, world: World, told: str, *, permission: bool) -> list[Step]:
         decision = self.shelf.decisions[world.stored]
         candidate = armed_candidate(decision)
         found: list[Step] = []
@@ -104,7 +130,7 @@ class FleetModel(Model):
         self, world: World, decision: Decision, candidate: Choice | None, answer: Asked | None
     ) -> GoingDown:
         entry = candidate.entry if candidate else EntryId("")
-        right = world.default is not None and world.default == self.known_good(world)
+        _, against_default = self._defaults(world.stored, world.default, armed=world.armed)
         return GoingDown(
             armed=world.armed,
             asks=world.seen,
@@ -112,7 +138,7 @@ class FleetModel(Model):
             decision=decision,
             answer=answer,
             once=world.once,
-            against_default="" if right else "the default is another one",
+            against_default=against_default,
             loads=SETS[self.loads(world, entry)].fingerprint
             if candidate
             else SETS["good"].fingerprint,
@@ -132,7 +158,8 @@ class FleetModel(Model):
         ]
 
     def _take_back(self, world: World, told: str, candidate: Choice) -> list[Step]:
-        waiting = world if world.full else world._replace(waiting=candidate.boot_set.kernel)
+        name = NAMES[waiting_record(candidate).fingerprint]
+        waiting = world if world.full else world._replace(waiting=name)
         found = [(f"{told}; it waits on disk, then power cut", self.start(waiting))]
         if world.loader is Ability.NOTHING:
             return [*found, (f"{told}; the loader takes no write", self.start(waiting))]
@@ -174,12 +201,12 @@ class FleetModel(Model):
 
     def _pinned(self, world: World, action: Action) -> World:
         trial = self.trial(world)
-        if trial.phase is not Phase.ARMED:
+        if not keeps_waiting_record(trial):
             world = world._replace(waiting=None)
         match action:
-            case BootOnce() if world.seen and trial.candidate:
+            case BootOnce() if waiting := deferred_one_shot(trial, asks=world.seen):
                 world = world._replace(once=None, stray=False, tried=False, spent=False)
-                return world._replace(waiting=trial.candidate.boot_set.kernel)
+                return world._replace(waiting=NAMES[waiting.fingerprint])
             case BootOnce():
                 world = world._replace(waiting=None, tried=False, spent=False)
             case ForgetOnce(spent=False):

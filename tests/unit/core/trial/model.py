@@ -1,4 +1,7 @@
-"""What can happen to the model of a host, at every instant: the explorer follows it."""
+"""What can happen to the model of a host, at every instant: the explorer follows it.
+
+The model has the effects of the workers. For their decisions it calls the product's own rules.
+"""
 
 import json
 from collections.abc import Iterator
@@ -8,7 +11,8 @@ from itertools import product
 
 from tests.unit.core.trial.faults import worse_by
 from tests.unit.core.trial.laws import Laws
-from tests.unit.core.trial.test_machine import words as words_of
+from tests.unit.core.trial.model_menu import NAMES, menu_of
+from tests.unit.core.trial.samples import words as words_of
 from tests.unit.core.trial.world import (
     AT,
     BEFORE,
@@ -39,11 +43,17 @@ from tests.unit.core.trial.world import (
     Start,
     World,
     bare,
-    is_pin,
 )
 from trialboot.cluster import cordon
-from trialboot.core.errors import LoaderError, NotGivenBackError, StoreError, TrialbootError
+from trialboot.core.errors import (
+    LoaderError,
+    NotGivenBackError,
+    StoreError,
+    TrialbootError,
+    VaultError,
+)
 from trialboot.core.facts import EntryId, Unknown
+from trialboot.core.gate.one_shot import may_tidy
 from trialboot.core.trial.actions import (
     PIN_ACTIONS,
     Action,
@@ -79,7 +89,9 @@ from trialboot.core.trial.events import (
 from trialboot.core.trial.machine import IllegalMoveError
 from trialboot.core.trial.marks import Foretold, why_not_back
 from trialboot.core.trial.node import DesiredState
+from trialboot.core.trial.pinning import needed_boot_sets, pin_actions, refusal_without_partition
 from trialboot.core.trial.probation import ABRUPT_ENDS
+from trialboot.core.trial.rollback_check import why_no_rollback
 from trialboot.core.trial.values import Decision, Failure, Trial
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
@@ -87,6 +99,7 @@ from trialboot.daemon.performing import may_be_forgotten, overtaking, without_fa
 
 Step = tuple[str, World]
 _DRILL = "a drill"
+LOST = "it is not mounted"
 OWNERSHIP = json.dumps({"by": "trialboot", "boot": NOW, "at": AT, "reason": ""})
 
 
@@ -96,6 +109,10 @@ class Model(Laws):
     def __init__(self) -> None:
         super().__init__()
         self._boots = cache(self._started_as_grub_does)
+        self._needed = cache(self._needed_in_vault)
+        self._why_no_rollback = cache(
+            lambda default, once, good: why_no_rollback(menu_of(default, once), SETS[good], ())
+        )
 
     def roots(self) -> Iterator[Step]:
         """Give the landmarks of ordinary lives: accidents are looked for around each of them."""
@@ -611,7 +628,7 @@ class Model(Laws):
         error_of = self._unreached if self.is_lost(world) else self._error
         if error := error_of(world, todo[0]):
             return [*found, *self._failed(world, words, then, error, spare=spare)]
-        done = self._done(world, todo[0], todo[1:])
+        done = self._done(world, todo[0])
         found += self._interrupted(done, f"{words}; {words_of(todo[0])} done, then")
         if isinstance(todo[0], Secure):
             return [*found, *self._go_back(done, words, then, todo[1])]
@@ -646,14 +663,20 @@ class Model(Laws):
             return [*found, (f"{words}; REBOOT", self.start(saved))]
         return [*self._interrupted(saved, words), (words, saved._replace(stage=then))]
 
-    def _done(self, world: World, action: Action, rest: tuple[Action, ...]) -> World:
-        done = self._do(world, action)
-        last = isinstance(action, PIN_ACTIONS) and not is_pin(rest)
-        return self._forgotten(done) if last else done
+    def _done(self, world: World, action: Action) -> World:
+        done, needed = self._do(world, action), self._needed(world.stored)
+        return done if needed is None else self._forgotten(done, needed)
+
+    def _needed_in_vault(self, stored: int) -> frozenset[str] | None:
+        """Return the boot sets that stay, if the next action is the pin worker's last one."""
+        decision = self.shelf.decisions[stored]
+        if len(pin_actions(decision)) != 1:
+            return None
+        return frozenset(NAMES[each] for each in needed_boot_sets(decision.trial))
 
     def _refusal(self, world: World, action: Action) -> str:
         """Say why the vault may refuse an action: it must where the files are gone."""
-        if self.is_lost(world) and isinstance(action, Keep):
+        if self.is_lost(world) and isinstance(refusal_without_partition(action, LOST), VaultError):
             return GONE
         match action:
             case Keep(boot_set=boot_set, entry=entry) if (
@@ -671,37 +694,35 @@ class Model(Laws):
         """Say what fails without the boot loader's files: all but to leave by what was seen."""
         if not isinstance(action, PIN_ACTIONS):
             return self._error(world, action)
-        if not isinstance(action, Secure | ForgetOnce):
-            return LoaderError("it is not mounted")
+        if refusal := refusal_without_partition(action, LOST):
+            return refusal
         behind = world.behind and SETS[world.behind].fingerprint
         foretold = Foretold(boot=BEFORE, entry=EntryId(FIRST), once=True, behind=behind)
         why = why_not_back(foretold, self.trial(world).known_good, NOW, world.marked)
         return LoaderError(why) if why else None
 
-    @staticmethod
-    def _error(world: World, action: Action) -> TrialbootError | None:
+    def _error(self, world: World, action: Action) -> TrialbootError | None:
         """Say what else fails: a loader that takes no write, a desired state on a full disk."""
         if isinstance(action, Tell):
             return StoreError("the disk is full") if world.full else None
-        default, once = world.default, world.once
-        match action:
-            case BootOnce(entry=entry):
-                once = entry
-            case ForgetOnce(spent=spent):
-                once = once if spent else None
-            case PinKnownGood(boot_set=boot_set) | Repair(boot_set=boot_set):
-                default = boot_set.kernel
-            case Secure(boot_set=boot_set):
-                default, once = boot_set.kernel, None
-            case Unpin():
-                default = None
-            case _:
-                return None
-        fails = (world.loader is not Ability.ALL and default != world.default) or (
-            world.loader is Ability.NOTHING and once != world.once
+        if isinstance(action, Secure):
+            good = action.boot_set.kernel
+            why = self._why_no_rollback(*self._secured(world, good), good)
+            return LoaderError(why) if why else None
+        if world.loader is Ability.ALL or not isinstance(action, PIN_ACTIONS):
+            return None
+        after = self._pinned(world, action)
+        fails = after.default != world.default or (
+            world.loader is Ability.NOTHING and after.once != world.once
         )
         refused = NotGivenBackError if isinstance(action, Unpin) else LoaderError
         return refused("the loader takes no write") if fails else None
+
+    @staticmethod
+    def _secured(world: World, good: str) -> tuple[str | None, EntryId | None]:
+        """Return default and one-shot after those writes of `Secure` that the loader accepts."""
+        default = good if world.loader is Ability.ALL else world.default
+        return default, world.once if world.loader is Ability.NOTHING else None
 
     def _unkept(self, world: World, words: str, then: Stage) -> list[Step]:
         """Let the vault refuse: what the machine says to it replaces what was to be done."""
@@ -715,12 +736,8 @@ class Model(Laws):
             return [(told, world._replace(stage=Stage.FINISH))]
         return self.perform(self._stored(world, stored), words, then)
 
-    def _forgotten(self, world: World) -> World:
-        """Drop what the trial no longer names from the vault, as the pin worker does last."""
-        trial = self.trial(world)
-        candidate = trial.candidate.boot_set if trial.candidate else None
-        named = (trial.known_good, trial.previous, candidate)
-        needed = {boot_set.kernel for boot_set in named if boot_set}
+    def _forgotten(self, world: World, needed: frozenset[str]) -> World:
+        """Drop all other boot sets from the vault, as the pin worker does last."""
         vault = world.vault & (needed | {world.default})  # the vault looks at the entry, too
         whole = world.default is None or world.default in needed or bool(world.damaged)
         self.demand(whole, "lost: the record does not name the loader's default")
@@ -742,8 +759,8 @@ class Model(Laws):
                 return self.delivered(world._replace(cordoned=desired.cordoned))
             case Reboot(leaving=leaving):
                 return self._reboot(world) if leaving == NOW and world.armed else world
-            case Secure() | ForgetOnce() if self.is_lost(world):
-                return world
+            case _ if self.is_lost(world):
+                return world  # nothing can be written
             case Keep() | PinKnownGood() | BootOnce():
                 self.demand(world.disk == SYNCED, "lost: armed or pinned without a record")
                 return self._pinned(world, action)
@@ -759,9 +776,8 @@ class Model(Laws):
             case PinKnownGood(boot_set=boot_set) | Repair(boot_set=boot_set):
                 after = world._replace(default=boot_set.kernel, drifted=False)
             case Secure(boot_set=boot_set):
-                after = world._replace(
-                    default=boot_set.kernel, drifted=False, once=None, stray=False
-                )
+                default, once = self._secured(world, boot_set.kernel)
+                after = world._replace(default=default, drifted=False, once=once, stray=False)
             case BootOnce(entry=entry):
                 # What earlier boots have left is cleared with it.
                 after = world._replace(
@@ -775,7 +791,8 @@ class Model(Laws):
                     marked=frozenset(),
                 )
             case ForgetOnce(spent=spent):
-                after = world if spent else world._replace(once=None, stray=False)
+                deletes = not spent or may_tidy(menu_of(world.default, world.once))
+                after = world._replace(once=None, stray=False) if deletes else world
             case Unpin():
                 after = world._replace(default=None)
             case GiveUp(boot_set=boot_set):

@@ -20,7 +20,6 @@ from tests.unit.core.verify.samples import boot_set
 from trialboot.core.facts import BootId, EntryId
 from trialboot.core.language import Word
 from trialboot.core.trial.actions import (
-    PIN_ACTIONS,
     Action,
     ForgetOnce,
     Reboot,
@@ -333,10 +332,6 @@ def bare_action(action: Action) -> Action:
             return Reboot("", leaving)
         case _:
             return action
-
-
-def is_pin(todo: tuple[Action, ...]) -> bool:
-    return bool(todo) and isinstance(todo[0], PIN_ACTIONS)
 
 
 def gives_back(action: Action) -> bool:
