@@ -8,7 +8,7 @@ import pytest
 from tests.fakes.apiserver import ApiServer
 from tests.fleet.agenda import MINUTE
 from tests.fleet.cluster import Cluster, Rebooter, Story, make_keys, play
-from tests.unit.core.verify.mutants import mutants_of
+from tests.mutation.mutants import mutants_of
 from trialboot.features.fleet.rules import decision
 
 NODES = 4

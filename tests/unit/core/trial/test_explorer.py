@@ -10,12 +10,12 @@ from typing import Any, Final
 
 import pytest
 
+from tests.mutation.mutants import mutants_of
 from tests.unit.core.trial import model
 from tests.unit.core.trial.explorer import DEPTH, Explorer
 from tests.unit.core.trial.fleet_model import FleetModel
 from tests.unit.core.trial.probation_model import ProbationModel
 from tests.unit.core.trial.world import Family
-from tests.unit.core.verify.mutants import mutants_of
 from trialboot.cluster import cordon
 from trialboot.core.gate import armed, turn
 from trialboot.core.record import parse, plain

@@ -15,6 +15,7 @@ from typing import Any
 
 import pytest
 
+from tests.mutation.mutants import Mutant, mutants_of
 from tests.unit.core.verify import (
     test_amendments,
     test_answers,
@@ -31,7 +32,6 @@ from tests.unit.core.verify import (
     test_verdict,
     test_work,
 )
-from tests.unit.core.verify.mutants import Mutant, mutants_of
 from tests.unit.core.verify.samples import NETDEV, NETWORK, contract, without
 from trialboot.core.verify import (
     checks,

@@ -2,8 +2,8 @@
 
 import pytest
 
+from tests.mutation.mutants import mutants_of
 from tests.unit.core.trial.samples import HERE
-from tests.unit.core.verify.mutants import mutants_of
 from tests.unit.features.fleet.rules import rollout
 from tests.unit.features.fleet.rules.rollout import (
     LOOKS,

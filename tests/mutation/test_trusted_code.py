@@ -1,0 +1,32 @@
+"""Tests that a broken guard in the trusted code fails a test.
+
+TRIALBOOT_MUTATIONS=10 tries one mutant in ten (`make test-deep`), 1 each (`make test-long`).
+"""
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.mutation.trusted import GROUPS
+
+pytestmark = pytest.mark.deep
+
+ROOT = Path(__file__).parents[2]
+STRIDE = os.environ.get("TRIALBOOT_MUTATIONS", "40")
+
+
+@pytest.mark.parametrize("group", [name for name, group in GROUPS.items() if group.MODULES])
+def test_no_mutant_survives(group: str) -> None:
+    done = subprocess.run(
+        [sys.executable, "-m", "tests.mutation", group, f"--stride={STRIDE}"],
+        cwd=ROOT,
+        env={**os.environ, "PYTHONPATH": str(ROOT / "agent")},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    print(done.stderr)
+    assert done.returncode == 0, done.stdout + done.stderr
