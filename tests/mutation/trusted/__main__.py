@@ -1,5 +1,8 @@
-"""Prints the files of the trusted modules, for `coverage report`."""
+"""Prints the files of the trusted `modules`, or their `tests`, for `make test`."""
 
-from tests.mutation.trusted import MODULES
+import sys
 
-print(*(f"agent/trialboot/{name.replace('.', '/')}.py" for name in MODULES))
+from tests.mutation.trusted import MODULES, TESTS
+
+_FILES = [f"agent/trialboot/{name.replace('.', '/')}.py" for name in MODULES]
+print(*{"modules": _FILES, "tests": TESTS}[sys.argv[1]])
