@@ -11,10 +11,18 @@ from tests.host.conftest import Inside
 pytestmark = pytest.mark.host
 
 
-def _go(overlay: str, tool: str) -> tuple[int, str]:
+PROGRAM = ("-m", "trialboot.features.rehearsal.guest.pod")
+ONE_SEGMENT = """
+from trialboot.features.rehearsal.guest import pod
+pod._DATA = bytes(1448)  # all that fits into a packet of 1500 bytes
+pod.main()
+"""
+
+
+def _go(overlay: str, tool: str, program: tuple[str, str] = PROGRAM) -> tuple[int, str]:
     """Run the program of the guest; give how it ended and what it said."""
     ran = subprocess.run(
-        [sys.executable, "-m", "trialboot.features.rehearsal.guest.pod", overlay, tool],
+        [sys.executable, *program, overlay, tool],
         env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},
         capture_output=True,
         text=True,
@@ -27,6 +35,11 @@ def _go(overlay: str, tool: str) -> tuple[int, str]:
 @pytest.mark.parametrize("way", [("vxlan", "iptables-nft"), ("none", "iptables-legacy")])
 def test_packets_go_both_ways(inside: Inside, way: tuple[str, str]) -> None:
     assert inside(lambda: _go(*way)) == (0, "")
+
+
+def test_single_full_segment_crosses_the_overlay(inside: Inside) -> None:
+    """TCP sends most segments in batches; a single one takes another path through the kernel."""
+    assert inside(lambda: _go("vxlan", "iptables-nft", ("-c", ONE_SEGMENT))) == (0, "")
 
 
 def test_a_tool_that_fails_says_why(inside: Inside) -> None:

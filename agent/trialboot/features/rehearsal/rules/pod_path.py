@@ -14,6 +14,11 @@ POD: Final = "/pod"
 SERVICE: Final = "10.3.0.1"
 SERVICE_PORT: Final = 80
 SERVER_PORT: Final = 8080
+_POD_ADDRESS: Final = "10.1.0.2"
+"""Only this source is masqueraded. If the overlay's own packets are, too, the kernel gives some
+of them a wrong UDP checksum, and TCP stalls."""
+_WIRE_MTU: Final = 1600
+"""Leaves room for the overlay's headers, as a cluster does: no packet is fragmented."""
 _NODES: Final = ("192.0.2.1", "192.0.2.2")
 _OVERLAYS: Final[Mapping[str, str]] = {
     "vxlan": "id 7 dstport 8472 local {} remote {}",
@@ -25,7 +30,8 @@ _NFT: Final = """\
 table ip trialboot {{
   chain to {{ type nat hook prerouting priority -100;
     ip daddr {service} tcp dport {port} dnat to {server}; }}
-  chain from {{ type nat hook postrouting priority 100; masquerade fully-random; }}
+  chain from {{ type nat hook postrouting priority 100;
+    ip saddr {pod} masquerade fully-random; }}
 }}"""
 
 
@@ -65,13 +71,17 @@ _DNAT_MARKERS: Final[Mapping[str, str]] = {
 
 def commands_of_pod() -> list[str]:
     """Return the commands of `ip` in the pod's namespace."""
-    return ["addr add 10.1.0.2/24 dev eth0", "link set eth0 up", "route add default via 10.1.0.1"]
+    return [
+        f"addr add {_POD_ADDRESS}/24 dev eth0",
+        "link set eth0 up",
+        "route add default via 10.1.0.1",
+    ]
 
 
 def commands_of_node(way: PodWay, number: int) -> list[str]:
     """Return the commands of `ip` in the namespace of a node: 0 has the pod, 1 the server."""
     node, other = _NODES[number], _NODES[1 - number]
-    lines = ["link set lo up", f"addr add {node}/24 dev wire", "link set wire up"]
+    lines = ["link set lo up", f"addr add {node}/24 dev wire", f"link set wire mtu {_WIRE_MTU} up"]
     if number == 0:
         lines += ["addr add 10.1.0.1/24 dev pod", "link set pod up"]
     if way.overlay in _OVERLAYS:
@@ -88,10 +98,11 @@ def commands_of_service(way: PodWay) -> tuple[tuple[str, ...], ...]:
     """Return the commands that create the Service on the pod's node."""
     server = f"{way.ends[1]}:{SERVER_PORT}"
     if way.tool == "nft":
-        return (("nft", _NFT.format(service=SERVICE, port=SERVICE_PORT, server=server)),)
+        rules = _NFT.format(pod=_POD_ADDRESS, service=SERVICE, port=SERVICE_PORT, server=server)
+        return (("nft", rules),)
     add = (way.tool, "-t", "nat", "-A")
     return (
         (*add, "PREROUTING", "-d", SERVICE, "-p", "tcp", "--dport", str(SERVICE_PORT),
          "-j", "DNAT", "--to-destination", server),
-        (*add, "POSTROUTING", "-j", "MASQUERADE", "--random-fully"),
+        (*add, "POSTROUTING", "-s", _POD_ADDRESS, "-j", "MASQUERADE", "--random-fully"),
     )  # fmt: skip

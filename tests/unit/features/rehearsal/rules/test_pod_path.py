@@ -61,3 +61,15 @@ def test_rules_are_made_by_the_nodes_own_tool() -> None:
     ((nft, rules),) = commands_of_service(PodWay("vxlan", "nft"))
     assert nft == "nft"
     assert "ip daddr 10.3.0.1 tcp dport 80 dnat to 10.2.0.2:8080;" in rules
+
+
+def test_only_packets_of_the_pod_are_masqueraded() -> None:
+    _, source = commands_of_service(PodWay("vxlan", "iptables-nft"))
+    assert "POSTROUTING -s 10.1.0.2 -j MASQUERADE" in " ".join(source)
+    ((_, rules),) = commands_of_service(PodWay("vxlan", "nft"))
+    assert "ip saddr 10.1.0.2 masquerade" in rules
+
+
+@pytest.mark.parametrize("node", [0, 1])
+def test_link_between_the_nodes_has_room_for_overlay_headers(node: int) -> None:
+    assert "link set wire mtu 1600 up" in commands_of_node(PodWay("vxlan", "nft"), node)
