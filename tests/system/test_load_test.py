@@ -186,14 +186,8 @@ def test_programs_in_the_image_of_an_agent_are_kept_where_it_has_loaded_them(
 
 @on_each_suite
 def test_a_boot_goes_on_after_the_load_test_whatever_becomes_of_it(machine: Machine) -> None:
-    host, kept = host_of(machine), []
-    for more in range(1, 7):
-        raw = build("too_large") + bytes(more)
-        about = {"name": f"{more}.o", "size": len(raw), "shipped": False, "control": Accepted()}
-        kept.append(KeptObject(digest=object_store.keep(host, raw), **about))
-    other = {"release": OTHER_KERNEL, "version": OTHER_KERNEL, "seen": ""}
-    manifest = Manifest(boot=BootId("before"), objects=tuple(kept), **other)
-    store.save(host, MANIFEST, manifest)
+    # The verifier refuses this at its first instructions, however slow the CPU is.
+    keep_from_another_kernel(machine, {"bpf_xdp.o": build("iproute2")})
     write(machine.inside(), "/etc/systemd/system/kubelet.service", KUBELET)
     machine.run(("systemctl", "enable", "kubelet.service"))
     # Its lock lies in /run, where there is none yet.
@@ -203,15 +197,28 @@ def test_a_boot_goes_on_after_the_load_test_whatever_becomes_of_it(machine: Mach
     assert ended(machine) == ("success", True)
     found = load(machine, RESULT, LoadTest)
     refused = [one.name for one in found.objects if isinstance(one.result, RefusedProgram)]
-    assert refused == [one.name for one in manifest.objects]
+    assert refused == ["bpf_xdp.o"], found.objects
     assert all(not isinstance(probe.result, Unknown) for probe in found.probes), found.probes
 
+    # These keep the verifier busy for more than a second, however fast the CPU is.
+    slow = {f"{more}.o": build("too_large") + bytes(more) for more in range(1, 7)}
+    keep_from_another_kernel(machine, slow)
     late = "[Service]\nTimeoutStartSec=1s\n"
     write(machine.inside(), "/etc/systemd/system/trialboot-load-test.service.d/late.conf", late)
     machine.reboot()
     assert ended(machine) == ("timeout", True)
     assert not host_of(machine).exists(RESULT)
     assert "trialboot.workers" not in machine.run(PROCESSES)
+
+
+def keep_from_another_kernel(machine: Machine, objects: dict[str, bytes]) -> None:
+    """Store objects, by name, as kept and accepted under another kernel."""
+    host, kept = host_of(machine), []
+    for name, raw in objects.items():
+        about = {"name": name, "size": len(raw), "shipped": False, "control": Accepted()}
+        kept.append(KeptObject(digest=object_store.keep(host, raw), **about))
+    other = {"release": OTHER_KERNEL, "version": OTHER_KERNEL, "seen": ""}
+    store.save(host, MANIFEST, Manifest(boot=BootId("before"), objects=tuple(kept), **other))
 
 
 def ended(machine: Machine) -> tuple[str, bool]:
