@@ -6,9 +6,15 @@ from typing import Final
 
 from trialboot.core.errors import TrialbootError
 from trialboot.core.trial.events import Judgement
-from trialboot.core.trial.values import AT_REST, is_cut_off
-from trialboot.core.verify.unlearned import Unlearned
-from trialboot.core.verify.verdict import Verdict
+from trialboot.core.trial.judging import (
+    SHORTEST_PAUSE,
+    began_too_early,
+    counts_during_shutdown,
+    is_failure_excused,
+    may_gain_from_api_server,
+    not_judged,
+    until_next_verification,
+)
 from trialboot.core.words import Outcome
 from trialboot.daemon import journal
 from trialboot.daemon.bus import Bus
@@ -16,7 +22,7 @@ from trialboot.daemon.jobs import CANCELED, Tools
 from trialboot.daemon.settings import CurrentConfig
 from trialboot.daemon.snapshots import Snapshots
 from trialboot.daemon.trial import TrialRunner
-from trialboot.daemon.verifications import SHORTEST_PAUSE, Verifications
+from trialboot.daemon.verifications import Verifications
 from trialboot.writers import store
 
 BOOT_CHECK: Final = "trialboot-boot-check.service"
@@ -54,8 +60,8 @@ class Judging:
         """A verification is running, so the current verdict is from an earlier one."""
         self._began_unknown = False
         """The verification may have begun before the running boot set was known."""
-        self._was_canceled = False
-        """The last verification was stopped before it reached a verdict."""
+        self._cancellations = 0
+        """How many verifications were stopped since the last verdict."""
         self._was_cut_off = False
         """The last attempt to reach the API server has failed."""
 
@@ -66,19 +72,20 @@ class Judging:
         if judgement is None:
             self._repeat(SHORTEST_PAUSE)
             return
-        self._was_canceled = False
-        if self._began_unknown and self._runner.knows_what_runs and self._is_trial_on():
+        self._cancellations = 0
+        trial = self._runner.decision.trial
+        if began_too_early(trial, self._runner.boot, began_unknown=self._began_unknown):
             journal.log("what runs was not known when this verification began: once more")
             self._repeat(0)
             return
         journal.log_verdict(judgement.verdict)
         if not self._host.exists(store.BOOT_DURATION):
             self._store_boot_duration()
-        phase = self._runner.decision.trial.phase
         self._runner.advance(judgement)
-        if self._runner.decision.trial.phase is not phase:
+        if self._runner.decision.trial.phase is not trial.phase:
             self._snapshots.mark_stale()  # the next boot is decided again
-        self.verifications.end(self._until_next())
+        repeat = self._settings.config.verify.repeat_seconds
+        self.verifications.end(until_next_verification(repeat, store.UNLEARNED.load(self._host)))
         if judgement.verdict.outcome is Outcome.SOUND:
             self._jobs.start(KEEP_OBJECTS, may_be_masked=True)
         # A package run delays snapshots, but it may never end. While the running boot set is
@@ -92,8 +99,8 @@ class Judging:
     def follow_api_server(self, *, answered: bool) -> None:
         """Verify again if the API server is back, and this boot was not sound without it."""
         is_back, self._was_cut_off = answered and self._was_cut_off, not answered
-        verdict = self._runner.decision.trial.judged
-        if is_back and not self.is_running and verdict and verdict.outcome is not Outcome.SOUND:
+        trial = self._runner.decision.trial
+        if is_back and not self.is_running and may_gain_from_api_server(trial):
             journal.log("the API server answers again: this boot is judged once more")
             self.verifications.request()
 
@@ -101,28 +108,21 @@ class Judging:
         """Return the judgement, or an unsure one if there is none; None to verify again."""
         record = store.JUDGEMENT.load(self._host)
         judgement = record if result == "done" and isinstance(record, Judgement) else None
-        is_sound = judgement is not None and judgement.verdict.outcome is Outcome.SOUND
-        if not is_sound and self._jobs.is_system_leaving():
-            # The worker was stopped, or saw the network being shut down. The next verification
-            # counts, in this boot if the shutdown is cancelled.
+        if not counts_during_shutdown(judgement) and self._jobs.is_system_leaving():
             journal.log("the system goes down: what was being verified is not judged")
             return None
         if judgement:
             self._publisher.clear_trouble("verify")
             return judgement
         why = self._publisher.add_worker_trouble("verify", result, record)
-        if self._is_failure_excused(result):
-            return None
-        reasons = (f"this boot was not judged: {why}",)
-        verdict = Verdict(outcome=Outcome.UNSURE, reasons=reasons)
-        return Judgement(boot=self._runner.boot, at=self._host.moment(), verdict=verdict)
-
-    def _until_next(self) -> float:
-        """Return the seconds until the next verification: fewer if a contract is due sooner."""
-        repeat = self._settings.config.verify.repeat_seconds
-        unlearned = store.UNLEARNED.load(self._host)
-        due = unlearned.seconds if isinstance(unlearned, Unlearned) else 0.0
-        return min(repeat, max(due, SHORTEST_PAUSE)) if due else repeat
+        is_canceled = result == CANCELED
+        self._cancellations += is_canceled
+        is_excused = is_failure_excused(
+            self._runner.decision.trial,
+            cancellations=self._cancellations if is_canceled else 0,
+            seconds_left=self._settings.config.verify.deadline_seconds - self._host.uptime(),
+        )
+        return None if is_excused else not_judged(self._runner.boot, self._host.moment(), why)
 
     def _store_boot_duration(self) -> None:
         """Store how long this boot took, from power-on to its first verdict."""
@@ -131,23 +131,6 @@ class Judging:
             store.BOOT_DURATION.save(self._host, seconds)
         except TrialbootError as error:
             journal.log(f"not known how long this boot took: {error}")
-
-    def _is_failure_excused(self, result: str) -> bool:
-        """Return whether a verification without a verdict is repeated, and not counted as unsure.
-
-        One cancellation says nothing about the network; a second one in a row is not an accident.
-        The cause of a worker's failure (such as a mistake in contract.toml) can be corrected until
-        the deadline of the trial.
-        """
-        if result == CANCELED:
-            is_first, self._was_canceled = not self._was_canceled, True
-            return is_first
-        deadline = self._settings.config.verify.deadline_seconds
-        return self._is_trial_on() and self._host.uptime() < deadline
-
-    def _is_trial_on(self) -> bool:
-        trial = self._runner.decision.trial
-        return trial.phase not in AT_REST or is_cut_off(trial)
 
     def _repeat(self, pause: float) -> None:
         """Delete the stored judgement, for which boot-check waits, and verify after a pause."""

@@ -5,6 +5,7 @@ from collections.abc import Callable
 from trialboot.config import Mode, is_armed
 from trialboot.core.errors import HostError, RebootDelayedError
 from trialboot.core.trial.inhibitors import PATIENCE, why_wait
+from trialboot.core.trial.mode import RebootGate, reboot_gate
 from trialboot.daemon import journal
 from trialboot.daemon.jobs import Tools
 from trialboot.daemon.loop import Timer
@@ -74,18 +75,23 @@ class Reboots:
         return waited >= PATIENCE
 
     def _is_called_off(self, why: str) -> bool:
-        """Return whether the mode is observe by now. Raises `HostError` if the reboot must wait.
-
-        The configuration is read again, because a `Reload` that arrived while a worker ran is
-        still in a timer.
-        """
-        if self._stopping():
-            raise HostError("trialbootd is being stopped: the next one reboots, if at all")
-        if self._mode() is Mode.OBSERVE:
-            journal.log(f"not rebooting, because the operator chose to observe meanwhile: {why}")
-            self._wanted_since = 0.0
-            return True
-        if is_armed(self._host) is False:
-            self._reload.set(0)
-            raise HostError("not rebooting: the configuration says observe, and is read again")
-        return False
+        """Return whether the reboot is called off. Raises `HostError` if it must wait."""
+        gate = reboot_gate(
+            stopping=self._stopping(),
+            armed=self._mode() is Mode.ARMED,
+            armed_on_disk=is_armed(self._host),
+        )
+        match gate:
+            case RebootGate.OPEN:
+                return False
+            case RebootGate.CALLED_OFF:
+                journal.log(
+                    f"not rebooting, because the operator chose to observe meanwhile: {why}"
+                )
+                self._wanted_since = 0.0
+                return True
+            case RebootGate.STOPPING:
+                raise HostError("trialbootd is being stopped: the next one reboots, if at all")
+            case RebootGate.RELOAD:
+                self._reload.set(0)
+                raise HostError("not rebooting: the configuration says observe, and is read again")

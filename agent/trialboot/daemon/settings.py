@@ -5,8 +5,9 @@ from dataclasses import replace
 from trialboot.config import PATH, Mode, read_config, read_mode, read_right_part
 from trialboot.core.errors import ConfigError
 from trialboot.core.facts import Unknown
+from trialboot.core.trial.mode import has_lost_mode, may_act, refuses_to_start
 from trialboot.core.trial.outlook import Outlook
-from trialboot.core.trial.values import Decision, Trial
+from trialboot.core.trial.values import Trial
 from trialboot.daemon import journal
 from trialboot.daemon.state import StatePublisher
 from trialboot.host.door import Host
@@ -17,20 +18,19 @@ class CurrentConfig:
     """The configuration in force."""
 
     def __init__(self, host: Host, publisher: StatePublisher) -> None:
-        """Read the configuration. Raises `ConfigError` for a mistake if nothing is pinned yet.
-
-        A mistake must not keep the daemon from observing, giving the loader back or judging a
-        trial: with the valid part of the files, a bad candidate is still rolled back. A file that
-        cannot be read does not count as a mistake, because nobody would come to correct it.
-        """
+        """Read the configuration. Raises `ConfigError` for a mistake if nothing is pinned yet."""
         self._host = host
         self._publisher = publisher
         self._has_mode = True
         try:
             self.config = read_config(host)
         except ConfigError as error:
-            mode, is_mistake = read_mode(host), not isinstance(error.__cause__, OSError)
-            if is_mistake and mode is not Mode.OBSERVE and not _is_pinned(host):
+            mode = read_mode(host)
+            if refuses_to_start(
+                store.read_decision(host),
+                is_readable=not isinstance(error.__cause__, OSError),
+                says_observe=mode is Mode.OBSERVE,
+            ):
                 raise
             self._has_mode = isinstance(mode, Mode)
             in_force = mode if isinstance(mode, Mode) else Mode.OBSERVE
@@ -61,22 +61,12 @@ class CurrentConfig:
             self.config = replace(self.config, mode=Mode.OBSERVE)
         self._has_mode = not isinstance(mode, Unknown)
         why = f'{PATH} has no mode: this host stays armed; write mode = "armed" or "observe"'
-        self._publisher.set_trouble("mode", why if self._has_lost_mode(trial) else "")
+        is_lost = has_lost_mode(trial, has_mode=self._has_mode)
+        self._publisher.set_trouble("mode", why if is_lost else "")
         return is_readable
 
     def mode(self, trial: Trial, outlook: Outlook | None) -> Mode:
-        """Return the configured mode, but observe if trialboot can only read this boot loader.
-
-        A file that has lost its mode does not disarm a host.
-        """
-        if outlook is not None and not outlook.controlled:
-            return Mode.OBSERVE
-        return Mode.ARMED if self._has_lost_mode(trial) else self.config.mode
-
-    def _has_lost_mode(self, trial: Trial) -> bool:
-        return trial.pinned and not self._has_mode
-
-
-def _is_pinned(host: Host) -> bool:
-    record = store.read_decision(host)
-    return isinstance(record, Decision) and record.trial.pinned
+        """Return the mode in force, which is not always the configured one: see `may_act`."""
+        says_armed = self.config.mode is Mode.ARMED
+        armed = may_act(trial, outlook, says_armed=says_armed, has_mode=self._has_mode)
+        return Mode.ARMED if armed else Mode.OBSERVE

@@ -20,24 +20,17 @@ from trialboot.core.errors import (
 )
 from trialboot.core.facts import BootId, Unknown
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial import events, requests
-from trialboot.core.trial.actions import (
-    Action,
-    BootOnce,
-    ForgetOnce,
-    Keep,
-    PinKnownGood,
-    Repair,
-    Secure,
-    Unpin,
-)
+from trialboot.core.trial import events, judging, requests
+from trialboot.core.trial.actions import Action, BootOnce, Repair
 from trialboot.core.trial.after_downgrade import only_reports
 from trialboot.core.trial.counters import counter_of
 from trialboot.core.trial.events import Event
+from trialboot.core.trial.execution import is_give_back_postponed, is_keep_failure, overtaking
 from trialboot.core.trial.guard import seen_again
 from trialboot.core.trial.hold_expiry import is_past, seconds_until_look
-from trialboot.core.trial.outlook import Outlook, booted_of
-from trialboot.core.trial.values import AT_REST, Decision, Policy, is_condemned
+from trialboot.core.trial.mode import may_pin
+from trialboot.core.trial.outlook import Outlook, booted_of, cured_of
+from trialboot.core.trial.values import Decision, Policy
 from trialboot.core.words import Phase
 from trialboot.daemon import journal, performing
 from trialboot.daemon.clock import ClockWatch, UnknownTime
@@ -135,14 +128,12 @@ class TrialRunner:
     @property
     def verdict_can_wait(self) -> bool:
         """Whether this boot has a verdict, and the next one cannot end a trial."""
-        trial = self.decision.trial
-        return trial.boot == self.boot and trial.judged is not None and trial.phase in AT_REST
+        return judging.verdict_can_wait(self.decision.trial, self.boot)
 
     @property
     def knows_what_runs(self) -> bool:
         """Whether the trial has learned which boot set runs in this boot."""
-        trial = self.decision.trial
-        return trial.boot == self.boot and trial.running is not None
+        return judging.knows_what_runs(self.decision.trial, self.boot)
 
     @property
     def probation_seconds(self) -> float:
@@ -221,7 +212,8 @@ class TrialRunner:
                 # Not while it is damaged: the boot set deleted for room may be the last intact
                 # one.
                 self.advance(outlook.crowded)
-        self._learn_cure(outlook)
+        if cured := cured_of(outlook, self.decision.trial):
+            self.advance(cured)
         seen = events.Seen(at=outlook.taken_at, wanted=outlook.wanted, once=outlook.once)
         seen = replace(seen, clock_is_right=self._clock.is_right(), crowded=bool(outlook.crowded))
         before = self.decision.trial
@@ -229,17 +221,6 @@ class TrialRunner:
             self.advance(again)
         self._watch_unknown(outlook)
         self._watch_hold(outlook.taken_at)
-
-    def _learn_cure(self, outlook: Outlook) -> None:
-        """Pass on that the CNI's current programs load on the kernel of a failed boot set."""
-        wanted, programs = outlook.wanted, outlook.taken_with
-        if not programs or isinstance(wanted, Unknown):
-            return
-        if is_condemned(self.decision.trial, wanted.boot_set):
-            fingerprint = wanted.boot_set.fingerprint
-            self.advance(
-                events.Cured(at=outlook.taken_at, fingerprint=fingerprint, programs=programs)
-            )
 
     def _watch_unknown(self, outlook: Outlook) -> None:
         """Pass on that the wanted boot set has been unknown for a day."""
@@ -285,7 +266,7 @@ class TrialRunner:
     def _advance(self, event: Event) -> bool:
         before = self.decision
         if self.decision.todo:
-            possible = performing.overtaking(self.decision, event, self._policy)
+            possible = overtaking(self.decision, event, self._policy)
             if possible is None:
                 return False  # `finish` tries again, and a new snapshot follows
             event = possible
@@ -321,8 +302,8 @@ class TrialRunner:
                 self.decision = performing.finish(self.decision, self)
             else:
                 self._decide(event)
-        except VaultError as error:
-            if not {Keep, PinKnownGood, Secure} & {type(each) for each in self.decision.todo}:
+        except TrialbootError as error:
+            if not is_keep_failure(self.decision, error):
                 return self._try_again(error)
             self._publisher.set_trouble("vault", str(error))
             try:
@@ -330,14 +311,12 @@ class TrialRunner:
             except TrialbootError as second:
                 self._try_again(second)
             return False
-        except TrialbootError as error:
-            return self._try_again(error)
         self._publisher.clear_trouble("decision")
         if self.decision.trial.pinned or self.mode is Mode.OBSERVE:
             self._publisher.clear_trouble("vault")
         return True
 
-    def _keep_failed(self, error: VaultError) -> events.KeepFailed:
+    def _keep_failed(self, error: TrialbootError) -> events.KeepFailed:
         """Return the event, with the free space that a new attempt needs."""
         event = events.KeepFailed(at=self._host.moment(), boot=self.boot, why=str(error))
         if not isinstance(error, VaultRoomError) or not error.place:
@@ -386,8 +365,8 @@ class TrialRunner:
 
     def pin(self, actions: Sequence[Action]) -> None:
         """Run the pin worker, which reads these actions from the stored decision."""
-        kinds = {type(action) for action in actions}
-        if self.mode is Mode.OBSERVE and not kinds <= {ForgetOnce, Unpin}:
+        kinds, armed = {type(action) for action in actions}, self.mode is Mode.ARMED
+        if not may_pin(actions, armed=armed):
             journal.log("not pinning, because the operator chose to observe meanwhile")
             return  # after the next snapshot, a loader that is recorded as pinned is given back
         with self._snapshots.ignoring_files():
@@ -397,11 +376,8 @@ class TrialRunner:
             if BootOnce in kinds:
                 power.go_through_boot_loader(self._host)
             return
-        # After any failure, a later decision may give the loader back. But not in observe mode
-        # while a one-shot is pending: the record no longer names a candidate, so a later decision
-        # might mistake its one-shot for a foreign one.
-        has_once = self.outlook is None or self.outlook.once_pending
-        if Unpin in kinds and (self.mode is Mode.ARMED or not has_once):
+        once_pending = self.outlook is None or self.outlook.once_pending
+        if is_give_back_postponed(actions, armed=armed, once_pending=once_pending):
             error = NotGivenBackError(str(error))
         if isinstance(error, NotGivenBackError):
             self._publisher.set_trouble("boot loader", f"{_NOT_GIVEN_BACK}: {error}")

@@ -8,6 +8,7 @@ at a time; one that is requested meanwhile follows it.
 from collections.abc import Callable, Collection
 from typing import Final
 
+from trialboot.core.trial.judging import SHORTEST_PAUSE
 from trialboot.daemon.loop import Loop
 from trialboot.host.door import Host
 
@@ -23,8 +24,6 @@ NETWORK_UNITS: Final = frozenset(
 """Services that set links, addresses, routes, rules or sysctls when they start."""
 QUIET_AFTER_NETWORK: Final = 10.0
 """Seconds without another job of such a service before the network is verified."""
-SHORTEST_PAUSE: Final = 60.0
-"""Seconds between verifications that a service triggers: it may crash-loop for hours."""
 CHECK_AGAIN: Final = 30.0
 """Seconds between two checks whether a verification that must wait can begin."""
 LONGEST_RUN: Final = 1830.0

@@ -31,7 +31,6 @@ from trialboot.core.trial.events import (
     Booted,
     BootPartitionFull,
     Damaged,
-    DrillCalledOff,
     Event,
     Judgement,
     KeepFailed,
@@ -41,10 +40,10 @@ from trialboot.core.trial.events import (
 from trialboot.core.trial.loader_release import after
 from trialboot.core.trial.machine import step
 from trialboot.core.trial.node import DesiredState
-from trialboot.core.trial.values import Choice, Condemned, Decision, Drill, Failure, Policy, Trial
+from trialboot.core.trial.values import Choice, Condemned, Decision, Policy, Trial
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
-from trialboot.daemon.performing import advance, finish, overtaking
+from trialboot.daemon.performing import advance, finish
 
 AT: Final = "2026-01-01T00:00:00Z"
 NOW, LATER = BootId("boot-now"), BootId("boot-later")
@@ -413,33 +412,6 @@ def test_a_one_shot_is_not_set_again_where_that_cannot_be_remembered() -> None:
     with pytest.raises(StoreError):
         finish(world.stored(), world)
     assert world.once == ""
-
-
-def test_a_candidate_that_runs_overtakes_what_is_left_of_arming_it() -> None:
-    rest = Trial(boot=NOW, running=GOOD, known_good=GOOD.boot_set, pinned=True)
-    armed = replace(rest, phase=Phase.ARMED, candidate=NEW)
-
-    def told(trial: Trial, choice: Choice) -> Event | None:
-        event = Booted(at=AT, boot=LATER, running=choice, once_pending=False)
-        rest = Decision(trial=trial, todo=(BootOnce(OTHER.entry),))
-        return overtaking(rest, event, ARMED)
-
-    found = told(armed, NEW)
-    assert isinstance(found, Booted)
-    assert found.once_pending
-    # A power cut came before the one-shot of what replaced it.
-    assert told(replace(armed, candidate=OTHER, replaced=NEW), NEW) == found
-    assert told(armed, GOOD) is None
-    assert told(rest, NEW) is None
-    assert overtaking(Decision(trial=armed), Retried(at=AT), ARMED) is None
-
-
-def test_a_drill_that_cannot_be_prepared_can_be_called_off() -> None:
-    off = DrillCalledOff(at=AT, why="the loader takes no write")
-    drill = Drill(failure=Failure.PANIC, at=AT, boot=NOW, entry=GOOD.entry)
-    trial = Trial(boot=NOW, running=GOOD, known_good=GOOD.boot_set, pinned=True, drill=drill)
-    assert overtaking(Decision(trial=trial, todo=(BootOnce(GOOD.entry),)), off, ARMED) == off
-    assert overtaking(Decision(trial=replace(trial, drill=None)), off, ARMED) is None
 
 
 def test_an_event_that_changes_nothing_is_not_even_written() -> None:

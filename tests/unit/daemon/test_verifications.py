@@ -5,12 +5,12 @@ from pathlib import Path
 import pytest
 
 from tests.unit.daemon.desk import Desk
+from trialboot.core.trial.judging import SHORTEST_PAUSE
 from trialboot.daemon.loop import LONGEST_BURST
 from trialboot.daemon.verifications import (
     CHECK_AGAIN,
     LONGEST_RUN,
     QUIET_AFTER_NETWORK,
-    SHORTEST_PAUSE,
     TRY_AGAIN,
     Verifications,
 )

@@ -10,8 +10,8 @@ from trialboot.core.packages.change import PackageChange
 from trialboot.core.packages.transaction import WHOLE, Condition
 from trialboot.core.protection import Protection
 from trialboot.core.timestamp import Timestamp
-from trialboot.core.trial.events import NOT_LOOKED_AT, Booted, BootPartitionFull
-from trialboot.core.trial.values import Choice
+from trialboot.core.trial.events import NOT_LOOKED_AT, Booted, BootPartitionFull, Cured
+from trialboot.core.trial.values import Choice, Trial, is_condemned
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -87,3 +87,11 @@ def booted_of(outlook: Outlook) -> Booted:
         needed_by=outlook.needed_by,
         misled=outlook.misled,
     )
+
+
+def cured_of(outlook: Outlook, trial: Trial) -> Cured | None:
+    """Return the `Cured` event if the kernel of a failed boot set accepts the CNI's programs."""
+    wanted, programs = outlook.wanted, outlook.taken_with
+    if not programs or isinstance(wanted, Unknown) or not is_condemned(trial, wanted.boot_set):
+        return None
+    return Cured(at=outlook.taken_at, fingerprint=wanted.boot_set.fingerprint, programs=programs)

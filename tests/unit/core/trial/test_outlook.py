@@ -3,8 +3,9 @@
 from dataclasses import fields, replace
 
 from tests.unit.core.trial.outlooks import OUTLOOK
-from tests.unit.core.trial.samples import AT, GOOD, HERE, booted
-from trialboot.core.trial.outlook import booted_of
+from tests.unit.core.trial.samples import AT, BLIND, GOOD, HERE, NEW, RECOVERED, STEADY, booted
+from trialboot.core.trial.events import Cured
+from trialboot.core.trial.outlook import booted_of, cured_of
 
 SEEN = replace(
     OUTLOOK,
@@ -26,3 +27,12 @@ def test_each_fact_of_the_boot_is_passed_on() -> None:
             assert getattr(event, field.name) == getattr(SEEN, field.name), field.name
     plain = replace(SEEN, instead="", unproven="", needed_by="", misled="")
     assert booted_of(plain) == booted(GOOD, HERE, pending=True)
+
+
+def test_only_a_failed_boot_set_with_accepted_programs_is_cured() -> None:
+    accepted = replace(SEEN, taken_with="cilium 2")
+    cured = Cured(at=AT, fingerprint=NEW.boot_set.fingerprint, programs="cilium 2")
+    assert cured_of(accepted, RECOVERED) == cured
+    assert cured_of(accepted, STEADY) is None
+    assert cured_of(SEEN, RECOVERED) is None
+    assert cured_of(replace(accepted, wanted=BLIND), RECOVERED) is None

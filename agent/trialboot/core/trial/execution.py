@@ -1,0 +1,142 @@
+"""Decides how the actions of a decision are performed, and what follows if one of them fails."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from trialboot.core.dataclass import dataclass
+from trialboot.core.errors import NotGivenBackError, StoreError, TrialbootError, VaultError
+from trialboot.core.facts import BootId
+from trialboot.core.trial.actions import (
+    PIN_ACTIONS,
+    Action,
+    BootOnce,
+    ForgetOnce,
+    GiveUp,
+    Keep,
+    PinKnownGood,
+    Reboot,
+    Repair,
+    Secure,
+    Tell,
+    Unpin,
+)
+from trialboot.core.trial.events import Booted, DrillCalledOff, Event
+from trialboot.core.trial.loader_release import not_given_back
+from trialboot.core.trial.machine import step
+from trialboot.core.trial.values import Decision, Policy
+from trialboot.core.words import Phase
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Batch:
+    """The actions that are performed before the rest of a decision is stored again."""
+
+    size: int
+    """How many actions are done afterwards, including those that are skipped."""
+    pins: tuple[Action, ...] = ()
+    """The actions for one run of the pin worker."""
+    then: Tell | Reboot | None = None
+    """The action that the daemon performs after them."""
+
+
+def next_batch(todo: Sequence[Action], boot: BootId) -> Batch:
+    """Return the next action, or all consecutive pin actions. `boot` is the running boot.
+
+    `Secure` and the reboot after it are one batch: if the reboot fails, both are performed again.
+    Both are skipped if the boot to leave has ended already.
+    """
+    pins: tuple[Action, ...] = ()
+    for action in todo:
+        if isinstance(action, PIN_ACTIONS):
+            pins = (*pins, action)
+        elif pins and not isinstance(pins[-1], Secure):
+            break
+        elif isinstance(action, Tell) or action.leaving == boot:
+            return Batch(size=len(pins) + 1, pins=pins, then=action)
+        else:
+            return Batch(size=1) if len(pins) <= 1 else Batch(size=len(pins) + 1, pins=pins)
+    return Batch(size=len(pins), pins=pins)
+
+
+def may_be_forgotten(decision: Decision) -> bool:
+    """Return whether a decision is performed even if it cannot be stored on disk.
+
+    A full disk must not keep a node on a bad candidate, so this is true for decisions that only
+    run or end a trial. The previous record (armed, or on trial with this candidate) arms nothing,
+    and leads to the same result once the known-good boots.
+    """
+    if _has(decision.todo, Reboot):
+        return True
+    harmless = all(isinstance(action, ForgetOnce | Tell | Repair) for action in decision.todo)
+    return decision.trial.phase is Phase.TRIAL and harmless
+
+
+def must_be_stored_again(decision: Decision) -> bool:
+    """Return whether an unfinished decision is stored once more before it is continued.
+
+    A one-shot may have been set and booted already, and its candidate may be running. If the disk
+    accepts no record, each boot would set it again, and a panicking candidate would loop.
+    """
+    return _has(decision.todo, BootOnce)
+
+
+def overtaking(decision: Decision, event: Event, policy: Policy) -> Event | None:
+    """Return the event if it can be decided before the stored decision is finished, or None.
+
+    Two events can. If the armed candidate is running, the rest of arming it is no longer needed;
+    the returned event says that a one-shot is pending, as it would be if that rest had been
+    performed. And a drill that cannot be prepared can be cancelled.
+    """
+    trial = decision.trial
+    if isinstance(event, DrillCalledOff) and trial.drill:
+        return event
+    if not isinstance(event, Booted) or trial.phase is not Phase.ARMED:
+        return None
+    event = replace(event, once_pending=True)
+    return event if step(trial, event, policy).trial.phase is Phase.TRIAL else None
+
+
+# --- failures
+
+
+def is_give_back_postponed(pins: Sequence[Action], *, armed: bool, once_pending: bool) -> bool:
+    """Return whether a failed run of the pin worker counts as a `NotGivenBackError`.
+
+    After any failure, a later decision may give the loader back. But not in observe mode while a
+    one-shot is pending: the record no longer names a candidate, so a later decision might mistake
+    its one-shot for a foreign one.
+    """
+    return _has(pins, Unpin) and (armed or not once_pending)
+
+
+def is_keep_failure(decision: Decision, error: TrialbootError) -> bool:
+    """Return whether an error becomes the event `KeepFailed`, which replaces the decision."""
+    return isinstance(error, VaultError) and _has(decision.todo, Keep, PinKnownGood, Secure)
+
+
+def without_failed(decision: Decision, error: TrialbootError) -> Decision | None:
+    """Return the rest of a decision if it continues after its first action failed, or None.
+
+    - `Unpin`: a later snapshot requests it again; until then the loader is reported as pinned.
+    - `Repair`: the next snapshot requests it again, and it must not delay a verdict.
+    - `GiveUp`: the next run of the pin worker deletes what is still there.
+    - `Tell` before a reboot: the desired state is sent again afterwards. Also during a trial, if a
+      full disk cannot store the desired state.
+
+    `Secure` is not among them: a reboot must end on the known-good.
+    """
+    if isinstance(error, NotGivenBackError):
+        return not_given_back(decision, str(error))
+    return replace(decision, todo=decision.todo[1:]) if _is_left_out(decision, error) else None
+
+
+def _is_left_out(decision: Decision, error: TrialbootError) -> bool:
+    first, *rest = decision.todo
+    if isinstance(first, Tell):
+        is_full = isinstance(error, StoreError) and decision.trial.phase is Phase.TRIAL
+        return _has(rest, Reboot) or is_full
+    return isinstance(first, Repair | GiveUp)
+
+
+def _has(actions: Sequence[Action], *kinds: type) -> bool:
+    return any(isinstance(action, kinds) for action in actions)

@@ -1,0 +1,72 @@
+"""Decides which verifications count for a trial, and when the next one is due."""
+
+from typing import Final
+
+from trialboot.core.facts import BootId, Unknown
+from trialboot.core.timestamp import Timestamp
+from trialboot.core.trial.events import Judgement
+from trialboot.core.trial.values import AT_REST, Trial, is_cut_off
+from trialboot.core.verify.unlearned import Unlearned
+from trialboot.core.verify.verdict import Verdict
+from trialboot.core.words import Outcome
+
+SHORTEST_PAUSE: Final = 60.0
+"""Seconds between verifications that fail, or that a crash-looping service triggers."""
+
+
+def knows_what_runs(trial: Trial, boot: BootId) -> bool:
+    """Return whether the trial has learned which boot set runs in this boot."""
+    return trial.boot == boot and trial.running is not None
+
+
+def verdict_can_wait(trial: Trial, boot: BootId) -> bool:
+    """Return whether this boot has a verdict, and the next one cannot end a trial."""
+    return trial.boot == boot and trial.judged is not None and trial.phase in AT_REST
+
+
+def counts_during_shutdown(judgement: Judgement | None) -> bool:
+    """Return whether a result counts although the system goes down.
+
+    Unless it is sound, the worker was stopped, or saw the network being shut down. The next
+    verification counts, in this boot if the shutdown is cancelled.
+    """
+    return judgement is not None and judgement.verdict.outcome is Outcome.SOUND
+
+
+def began_too_early(trial: Trial, boot: BootId, *, began_unknown: bool) -> bool:
+    """Return whether a verification is repeated because it may not have known of the trial."""
+    return began_unknown and knows_what_runs(trial, boot) and _is_trial_on(trial)
+
+
+def is_failure_excused(trial: Trial, *, cancellations: int, seconds_left: float) -> bool:
+    """Return whether a verification without a verdict is repeated, and not counted as unsure.
+
+    `cancellations` is 0 if the worker has failed, or else how many were cancelled since the last
+    verdict. One says nothing about the network; a second one is not an accident. The cause of a
+    failure (such as a mistake in contract.toml) can be corrected until the deadline of the trial,
+    which is `seconds_left` away.
+    """
+    if cancellations:
+        return cancellations == 1
+    return _is_trial_on(trial) and seconds_left > 0
+
+
+def not_judged(boot: BootId, at: Timestamp, why: str) -> Judgement:
+    """Return the judgement for a failure of the worker that is not excused: never worse."""
+    verdict = Verdict(outcome=Outcome.UNSURE, reasons=(f"this boot was not judged: {why}",))
+    return Judgement(boot=boot, at=at, verdict=verdict)
+
+
+def may_gain_from_api_server(trial: Trial) -> bool:
+    """Return whether this boot is verified again when the API server comes back."""
+    return trial.judged is not None and trial.judged.outcome is not Outcome.SOUND
+
+
+def until_next_verification(repeat: float, unlearned: Unlearned | Unknown | None) -> float:
+    """Return the seconds until the next verification: `repeat`, or fewer if a contract is due."""
+    due = unlearned.seconds if isinstance(unlearned, Unlearned) else 0.0
+    return min(repeat, max(due, SHORTEST_PAUSE)) if due else repeat
+
+
+def _is_trial_on(trial: Trial) -> bool:
+    return trial.phase not in AT_REST or is_cut_off(trial)

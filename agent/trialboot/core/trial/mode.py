@@ -1,0 +1,67 @@
+"""Decides whether the daemon is armed, and what it may still do once it is not."""
+
+from collections.abc import Sequence
+
+from trialboot.core.facts import Unknown
+from trialboot.core.language import Word
+from trialboot.core.trial.actions import Action, ForgetOnce, Unpin
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.values import Decision, Trial
+
+
+class RebootGate(Word):
+    """What happens to a reboot that was decided earlier."""
+
+    OPEN = "open"
+    CALLED_OFF = "called-off"
+    """It is dropped from the decision."""
+    STOPPING = "stopping"
+    """It stays in the decision, for the next daemon."""
+    RELOAD = "reload"
+    """It stays in the decision until the configuration has been read again."""
+
+
+def refuses_to_start(
+    stored: Decision | Unknown | None, *, is_readable: bool, says_observe: bool
+) -> bool:
+    """Return whether an error in the configuration ends the daemon at its start.
+
+    A mistake must not keep the daemon from observing, giving the loader back or judging a trial:
+    with the valid part of the files, a bad candidate is still rolled back. A file that cannot be
+    read does not count as a mistake, because nobody would come to correct it.
+    """
+    is_pinned = isinstance(stored, Decision) and stored.trial.pinned
+    return is_readable and not says_observe and not is_pinned
+
+
+def has_lost_mode(trial: Trial, *, has_mode: bool) -> bool:
+    """Return whether this host was armed, and its configuration no longer names a mode."""
+    return trial.pinned and not has_mode
+
+
+def may_act(trial: Trial, outlook: Outlook | None, *, says_armed: bool, has_mode: bool) -> bool:
+    """Return whether the daemon is armed: never if trialboot can only read this boot loader.
+
+    A file that has lost its mode does not disarm a host.
+    """
+    if outlook is not None and not outlook.controlled:
+        return False
+    return says_armed or has_lost_mode(trial, has_mode=has_mode)
+
+
+def may_pin(pins: Sequence[Action], *, armed: bool) -> bool:
+    """Return whether the pin worker runs. In observe mode it only undoes our changes."""
+    return armed or all(isinstance(action, ForgetOnce | Unpin) for action in pins)
+
+
+def reboot_gate(*, stopping: bool, armed: bool, armed_on_disk: bool | Unknown) -> RebootGate:
+    """Return whether a reboot may be requested now.
+
+    `armed_on_disk` is read afresh, because a `Reload` that arrived while a worker ran is still in
+    a timer. A file that cannot be read must not keep a node on a bad candidate.
+    """
+    if stopping:
+        return RebootGate.STOPPING
+    if not armed:
+        return RebootGate.CALLED_OFF
+    return RebootGate.RELOAD if armed_on_disk is False else RebootGate.OPEN

@@ -1,0 +1,170 @@
+"""Tests how the actions of a decision are batched, and what follows if one fails."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.trial.samples import (
+    ARMED,
+    AT,
+    GOOD,
+    HERE,
+    LATER,
+    LEAVING,
+    NEW,
+    OTHER,
+    RETRY,
+    STEADY,
+    TRYING,
+    WAITING,
+    booted,
+)
+from trialboot.core.errors import (
+    HostError,
+    NotGivenBackError,
+    StoreError,
+    VaultError,
+    VaultRoomError,
+)
+from trialboot.core.trial.actions import (
+    BootOnce,
+    ForgetOnce,
+    GiveUp,
+    Keep,
+    PinKnownGood,
+    Reboot,
+    Repair,
+    Secure,
+    Unpin,
+)
+from trialboot.core.trial.events import DrillCalledOff
+from trialboot.core.trial.execution import (
+    Batch,
+    is_give_back_postponed,
+    is_keep_failure,
+    may_be_forgotten,
+    must_be_stored_again,
+    next_batch,
+    overtaking,
+    without_failed,
+)
+from trialboot.core.trial.values import Decision, Drill, Failure, tell_cluster
+
+KEEP, ONCE, FORGET = Keep(NEW.boot_set, NEW.entry), BootOnce(NEW.entry), ForgetOnce()
+PIN, REPAIR, SECURE, GIVE_UP = (
+    kind(GOOD.boot_set) for kind in (PinKnownGood, Repair, Secure, GiveUp)
+)
+TELL = tell_cluster(STEADY, AT, "BootProven", "it is sound")
+REBOOT, PAST_REBOOT = Reboot("worse", HERE), Reboot("worse", LATER)
+FAILED, FULL = HostError("refused"), StoreError("the disk is full")
+
+
+@pytest.mark.parametrize(
+    ("todo", "batch"),
+    [
+        ((TELL, SECURE, REBOOT), Batch(size=1, then=TELL)),
+        ((PIN, KEEP, ONCE), Batch(size=3, pins=(PIN, KEEP, ONCE))),
+        ((KEEP, PIN, TELL, FORGET), Batch(size=2, pins=(KEEP, PIN))),
+        ((SECURE, REBOOT), Batch(size=2, pins=(SECURE,), then=REBOOT)),
+        ((REPAIR, SECURE, REBOOT), Batch(size=3, pins=(REPAIR, SECURE), then=REBOOT)),
+        ((SECURE, PAST_REBOOT), Batch(size=1)),
+        ((PAST_REBOOT,), Batch(size=1)),
+        ((REPAIR, SECURE, PAST_REBOOT), Batch(size=3, pins=(REPAIR, SECURE))),
+    ],
+)
+def test_next_batch(todo, batch) -> None:
+    assert next_batch(todo, HERE) == batch
+
+
+@pytest.mark.parametrize(
+    ("trial", "todo", "expected"),
+    [
+        (LEAVING, (TELL, SECURE, REBOOT), True),
+        (TRYING, (FORGET, TELL, REPAIR), True),
+        (TRYING, (), True),
+        (TRYING, (TELL, ONCE), False),
+        (WAITING, (PIN, KEEP, ONCE), False),
+        (STEADY, (FORGET, TELL), False),
+    ],
+)
+def test_only_running_or_ending_a_trial_needs_no_disk(trial, todo, expected) -> None:
+    assert may_be_forgotten(Decision(trial=trial, todo=todo)) is expected
+
+
+@pytest.mark.parametrize(("todo", "expected"), [((PIN, ONCE), True), ((PIN, FORGET), False)])
+def test_pending_one_shot_is_stored_again(todo, expected) -> None:
+    assert must_be_stored_again(Decision(trial=WAITING, todo=todo)) is expected
+
+
+@pytest.mark.parametrize(
+    ("trial", "event", "expected"),
+    [
+        (WAITING, booted(NEW), booted(NEW, pending=True)),
+        # A power cut came before the one-shot of the candidate that replaced it.
+        (replace(WAITING, candidate=OTHER, replaced=NEW), booted(NEW), booted(NEW, pending=True)),
+        (WAITING, booted(GOOD), None),
+        (WAITING, RETRY, None),
+        (STEADY, booted(NEW), None),
+        (TRYING, booted(NEW), None),
+    ],
+)
+def test_only_the_running_candidate_overtakes_its_arming(trial, event, expected) -> None:
+    assert overtaking(Decision(trial=trial, todo=(ONCE,)), event, ARMED) == expected
+
+
+def test_unprepared_drill_is_overtaken_only_by_its_cancellation() -> None:
+    off = DrillCalledOff(at=AT, why="the loader takes no write")
+    drill = Drill(failure=Failure.PANIC, at=AT, boot=HERE, entry=GOOD.entry)
+    unfinished = Decision(trial=replace(STEADY, drill=drill), todo=(BootOnce(GOOD.entry),))
+    assert overtaking(unfinished, off, ARMED) == off
+    assert overtaking(unfinished, RETRY, ARMED) is None
+    assert overtaking(replace(unfinished, trial=STEADY), off, ARMED) is None
+
+
+@pytest.mark.parametrize(
+    ("pins", "armed", "once_pending", "expected"),
+    [
+        ((FORGET, Unpin()), True, True, True),
+        ((FORGET, Unpin()), False, False, True),
+        ((FORGET, Unpin()), False, True, False),
+        ((FORGET,), True, False, False),
+    ],
+)
+def test_give_back_is_postponed_unless_a_one_shot_would_be_orphaned(
+    pins, armed, once_pending, expected
+) -> None:
+    assert is_give_back_postponed(pins, armed=armed, once_pending=once_pending) is expected
+
+
+@pytest.mark.parametrize(
+    ("todo", "error", "expected"),
+    [
+        ((KEEP, ONCE), VaultError("changed"), True),
+        ((PIN,), VaultRoomError("no room"), True),
+        ((SECURE, REBOOT), VaultError("damaged"), True),
+        ((FORGET, ONCE), VaultError("damaged"), False),
+        ((KEEP, ONCE), FAILED, False),
+    ],
+)
+def test_keep_failure_needs_a_vault_error_and_a_kept_boot_set(todo, error, expected) -> None:
+    assert is_keep_failure(Decision(trial=WAITING, todo=todo), error) is expected
+
+
+@pytest.mark.parametrize(
+    ("trial", "todo", "error", "rest"),
+    [
+        (STEADY, (REPAIR, TELL), FAILED, (TELL,)),
+        (STEADY, (GIVE_UP,), FAILED, ()),
+        (STEADY, (FORGET, Unpin()), NotGivenBackError("update-grub fails"), ()),
+        (LEAVING, (TELL, SECURE, REBOOT), FAILED, (SECURE, REBOOT)),
+        (TRYING, (TELL,), FULL, ()),
+        (TRYING, (TELL,), FAILED, None),
+        (STEADY, (TELL,), FULL, None),
+        (TRYING, (FORGET, TELL), FULL, None),
+        (LEAVING, (SECURE, REBOOT), FAILED, None),
+        (WAITING, (PIN, KEEP, ONCE), FAILED, None),
+    ],
+)
+def test_decision_continues_only_after_a_dispensable_action(trial, todo, error, rest) -> None:
+    expected = None if rest is None else Decision(trial=trial, todo=rest)
+    assert without_failed(Decision(trial=trial, todo=todo), error) == expected

@@ -1,0 +1,122 @@
+"""Tests which verifications count for a trial, and when the next one is due."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.trial.samples import (
+    AT,
+    BACK,
+    BLIND,
+    HERE,
+    LATER,
+    RECOVERED,
+    SOUND,
+    STEADY,
+    TRYING,
+    UNSURE,
+    WAITING,
+    WORSE,
+    judged,
+)
+from trialboot.core.trial.judging import (
+    SHORTEST_PAUSE,
+    began_too_early,
+    counts_during_shutdown,
+    is_failure_excused,
+    knows_what_runs,
+    may_gain_from_api_server,
+    not_judged,
+    until_next_verification,
+    verdict_can_wait,
+)
+from trialboot.core.trial.values import Drill, Failure
+from trialboot.core.verify.unlearned import Unlearned
+from trialboot.core.words import Outcome
+
+CUT_OFF = replace(STEADY, drill=Drill(failure=Failure.NETWORK, at=AT, boot=LATER, cut_off=HERE))
+
+
+@pytest.mark.parametrize(
+    ("trial", "boot", "expected"),
+    [(STEADY, HERE, True), (STEADY, LATER, False), (replace(STEADY, running=None), HERE, False)],
+)
+def test_running_boot_set_is_known_only_for_its_own_boot(trial, boot, expected) -> None:
+    assert knows_what_runs(trial, boot) is expected
+
+
+@pytest.mark.parametrize(
+    ("trial", "boot", "expected"),
+    [
+        (replace(STEADY, judged=WORSE), HERE, True),
+        (replace(STEADY, judged=SOUND), LATER, False),
+        (STEADY, HERE, False),
+        (replace(TRYING, judged=UNSURE), HERE, False),
+    ],
+)
+def test_only_a_repeated_verdict_at_rest_can_wait(trial, boot, expected) -> None:
+    assert verdict_can_wait(trial, boot) is expected
+
+
+def test_only_a_sound_verdict_counts_during_a_shutdown() -> None:
+    results = (judged(SOUND), judged(WORSE), judged(UNSURE), None)
+    assert [counts_during_shutdown(each) for each in results] == [True, False, False, False]
+
+
+@pytest.mark.parametrize(
+    ("trial", "began_unknown", "expected"),
+    [
+        (TRYING, True, True),
+        (BACK, True, True),
+        (CUT_OFF, True, True),
+        (TRYING, False, False),
+        (replace(TRYING, running=None), True, False),
+        (STEADY, True, False),
+    ],
+)
+def test_verification_that_missed_the_trial_is_repeated(trial, began_unknown, expected) -> None:
+    assert began_too_early(trial, HERE, began_unknown=began_unknown) is expected
+
+
+@pytest.mark.parametrize(
+    ("trial", "cancellations", "seconds_left", "expected"),
+    [
+        (TRYING, 0, 0.1, True),
+        (TRYING, 0, 0.0, False),
+        (TRYING, 0, -1.0, False),
+        (CUT_OFF, 0, 100.0, True),
+        (WAITING, 0, 100.0, False),
+        (RECOVERED, 0, 100.0, False),
+        (STEADY, 1, -1.0, True),
+        (TRYING, 2, 100.0, False),
+    ],
+)
+def test_is_failure_excused(trial, cancellations, seconds_left, expected) -> None:
+    excused = is_failure_excused(trial, cancellations=cancellations, seconds_left=seconds_left)
+    assert excused is expected
+
+
+def test_missing_verdict_is_unsure_and_has_the_reason() -> None:
+    found = not_judged(HERE, AT, "it was killed")
+    assert (found.boot, found.at, found.verdict.outcome) == (HERE, AT, Outcome.UNSURE)
+    assert found.verdict.reasons == ("this boot was not judged: it was killed",)
+
+
+def test_only_an_unsound_verdict_may_gain_from_the_api_server() -> None:
+    trials = [replace(TRYING, judged=each) for each in (None, SOUND, WORSE, UNSURE)]
+    assert [may_gain_from_api_server(each) for each in trials] == [False, False, True, True]
+
+
+@pytest.mark.parametrize(
+    ("unlearned", "seconds"),
+    [
+        (None, 600),
+        (BLIND, 600),
+        (Unlearned(why="an agent restarts"), 600),
+        (Unlearned(why="young", seconds=200), 200),
+        (Unlearned(why="young", seconds=1), SHORTEST_PAUSE),
+        (Unlearned(why="young", seconds=900), 600),
+    ],
+)
+def test_next_verification_is_sooner_if_a_contract_is_due(unlearned, seconds) -> None:
+    assert until_next_verification(600, unlearned) == seconds

@@ -1,0 +1,88 @@
+"""Tests when the daemon is armed, and what it may do in observe mode."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.samples import BLIND, FRESH, GOOD, STEADY
+from trialboot.core.trial.actions import (
+    BootOnce,
+    ForgetOnce,
+    GiveUp,
+    Keep,
+    PinKnownGood,
+    Repair,
+    Secure,
+    Unpin,
+)
+from trialboot.core.trial.mode import RebootGate, may_act, may_pin, reboot_gate, refuses_to_start
+from trialboot.core.trial.values import Decision
+
+READ_ONLY = replace(OUTLOOK, controlled=False)
+
+
+@pytest.mark.parametrize(
+    ("stored", "is_readable", "says_observe", "expected"),
+    [
+        (None, True, False, True),
+        (BLIND, True, False, True),
+        (Decision(trial=FRESH), True, False, True),
+        (Decision(trial=STEADY), True, False, False),
+        (None, False, False, False),
+        (None, True, True, False),
+    ],
+)
+def test_mistake_ends_only_a_daemon_with_nothing_to_guard(
+    stored, is_readable, says_observe, expected
+) -> None:
+    assert refuses_to_start(stored, is_readable=is_readable, says_observe=says_observe) is expected
+
+
+@pytest.mark.parametrize(
+    ("trial", "outlook", "says_armed", "has_mode", "expected"),
+    [
+        (FRESH, None, True, True, True),
+        (FRESH, OUTLOOK, True, True, True),
+        (STEADY, READ_ONLY, True, True, False),
+        (STEADY, OUTLOOK, False, True, False),
+        (STEADY, OUTLOOK, False, False, True),
+        (STEADY, READ_ONLY, False, False, False),
+        (FRESH, OUTLOOK, False, False, False),
+    ],
+)
+def test_may_act(trial, outlook, says_armed, has_mode, expected) -> None:
+    assert may_act(trial, outlook, says_armed=says_armed, has_mode=has_mode) is expected
+
+
+@pytest.mark.parametrize(
+    "action",
+    [
+        BootOnce(GOOD.entry),
+        Keep(GOOD.boot_set, GOOD.entry),
+        *(kind(GOOD.boot_set) for kind in (PinKnownGood, Repair, Secure, GiveUp)),
+    ],
+)
+def test_observe_mode_pins_nothing(action) -> None:
+    assert may_pin((ForgetOnce(), action), armed=True)
+    assert not may_pin((ForgetOnce(), action), armed=False)
+
+
+def test_observe_mode_undoes_one_shot_and_pin() -> None:
+    assert may_pin((ForgetOnce(), Unpin()), armed=False)
+
+
+@pytest.mark.parametrize(
+    ("stopping", "armed", "on_disk", "gate"),
+    [
+        (False, True, True, RebootGate.OPEN),
+        (False, True, BLIND, RebootGate.OPEN),
+        (False, True, False, RebootGate.RELOAD),
+        (False, False, True, RebootGate.CALLED_OFF),
+        (False, False, False, RebootGate.CALLED_OFF),
+        (True, True, True, RebootGate.STOPPING),
+        (True, False, False, RebootGate.STOPPING),
+    ],
+)
+def test_reboot_gate(stopping, armed, on_disk, gate) -> None:
+    assert reboot_gate(stopping=stopping, armed=armed, armed_on_disk=on_disk) is gate
