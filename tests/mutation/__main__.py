@@ -32,6 +32,7 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument("--tests", nargs="+", help="files or folders; default: the group's")
     parser.add_argument("--among", type=Path, help="only the mutants that an earlier run printed")
     parser.add_argument("--stride", type=int, default=1, help="try one mutant in so many")
+    parser.add_argument("--limit", type=int, help="give up on a mutant after so many tests")
     return parser.parse_args()
 
 
@@ -58,7 +59,7 @@ def main() -> int:
             print(f"{name}\t{fault}", flush=True)
 
     imported = [importlib.import_module(f"trialboot.{name}") for name in modules]
-    runner = Runner(imported, is_wanted, report)
+    runner = Runner(imported, is_wanted, report, given.limit)
     prefixes = tuple(f"{name}." for name in given.modules) or ""
     for name in sorted(group.EQUIVALENT.keys() - {mutant.name for mutant in runner.mutants}):
         if name.startswith(prefixes):

@@ -41,14 +41,18 @@ class Runner:
         modules: Iterable[ModuleType],
         wanted: Callable[[str], bool],
         report: Callable[[str, str | None, int], None],
+        limit: int | None = None,
     ) -> None:
-        """`report` gets the mutant, the test that killed it, and the number of its tests."""
+        """`report` gets the mutant, the test that killed it, and the number of its tests.
+
+        No mutant gets more than `limit` of them.
+        """
         self._reached: set[str] = set()
         guards = [guard_mutants_of(module, self._reached.add) for module in modules]
         self.mutants = [mutant for one in guards for mutant in one.mutants]
         self.finished = False
         self._probes = [probe for one in guards for probe in one.probes]
-        self._wanted, self._report = wanted, report
+        self._wanted, self._report, self._limit = wanted, report, limit
         self._on_failure: Callable[[pytest.Item, BaseException], None]
         self._items: dict[str, pytest.Item] = {}
         self._seconds: dict[str, float] = {}
@@ -110,8 +114,9 @@ class Runner:
         if not tests:
             return None
         killers = self._killers[mutant.place]
-        limit = 20 + 30 * sum(self._seconds[test] for test in tests)
-        killer = _in_child(partial(self._try, mutant, self._ordered(tests, killers)), limit)
+        tests = self._ordered(tests, killers)[: self._limit]
+        seconds = 20 + 30 * sum(self._seconds[test] for test in tests)
+        killer = _in_child(partial(self._try, mutant, tests), seconds)
         if killer is None:
             return "a crash or the time limit"
         if killer:
