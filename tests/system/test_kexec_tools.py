@@ -24,7 +24,10 @@ AS_THE_DAEMON = (
     *("--property=ReadWritePaths=/run", "python3", "-c"),
 )
 UNITS = ("kexec-load.service", "kexec.service")
-CALL = "from trialboot.host.door import Host; from trialboot.writers.power import {0}; {0}(Host())"
+CALL = (
+    "from trialboot.host.door import Host; from trialboot.writers.power import "
+    "go_through_boot_loader, reboot, reboot_without_logind; {0}(Host())"
+)
 
 # Newer versions of systemd start a staged kernel by themselves, if «systemctl reboot» asks for it.
 STAGED_EARLY = f"""\

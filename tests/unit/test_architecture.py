@@ -2,11 +2,14 @@
 
 import ast
 import os
+import pkgutil
+import re
 import subprocess
 import sys
 import sysconfig
 from collections import Counter
 from collections.abc import Iterator
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -21,6 +24,12 @@ MODULES = sorted((AGENT / "trialboot").rglob("*.py"))
 LIBRARIES = {"dbus", "systemd", "psutil", "pyroute2", "prometheus_client", "yaml", "tomli"}
 LIBRARIES |= {"tomllib"}  # Python's own since 3.11
 FORBIDDEN_NAMES = {"util", "utils", "common", "helper", "helpers", "manager", "misc"}
+MUTATION_TESTS = {"tests/unit/core/verify/test_mutations.py"}
+"""These run other tests on each mutant, so they import them."""
+RUN_BY_OLDER_RELEASES = {"tests/bus/test_downgrade.py", "tests/unit/released/test_mixed_fleet.py"}
+"""The scripts in these files import from the code of a release."""
+FROM_IMPORT = re.compile(r"\bfrom ((?:trialboot|tests)\b[\w.]*) import (\([^)]*|[^;\n\"'#]*)")
+PLAIN_IMPORT = re.compile(r"\bimport (?:[\w.]+, )*((?:trialboot|tests)\.[\w.]+)")
 
 
 def imported(module: Path) -> Iterator[str]:
@@ -30,6 +39,40 @@ def imported(module: Path) -> Iterator[str]:
         if isinstance(node, ast.ImportFrom):
             assert node.level == 0, f"relative import in {module}"
             yield node.module or ""
+
+
+def names_in_script(script: str) -> set[str]:
+    """Return the full names that a script imports from this checkout, or uses of such a module."""
+    names = set(PLAIN_IMPORT.findall(script))
+    for module, listed in FROM_IMPORT.findall(script):
+        for words in filter(None, map(str.split, listed.lstrip("(").split(","))):
+            used = re.findall(rf"(?<![\w./]){re.escape(words[-1])}(\.\w+)", script)
+            names |= {f"{module}.{words[0]}{attribute}" for attribute in ("", *used)}
+    return names
+
+
+@cache
+def imports_of_tests() -> dict[str, tuple[set[str], set[str]]]:
+    """Return, for each file in tests/, the names that it imports and those that its scripts do."""
+    found = {}
+    for path in sorted((ROOT / "tests").rglob("*.py")):
+        own, scripts = found[str(path.relative_to(ROOT))] = set(), set()
+        for node in ast.walk(ast.parse(path.read_bytes())):
+            if isinstance(node, ast.Import):
+                own.update(name.name for name in node.names)
+            elif isinstance(node, ast.ImportFrom):
+                own.update(f"{node.module}.{name.name}" for name in node.names)
+            elif isinstance(node, ast.Constant) and "import " in str(node.value):
+                scripts.update(names_in_script(str(node.value)))
+    return found
+
+
+def exists(name: str) -> bool:
+    try:
+        pkgutil.resolve_name(name)
+    except (ImportError, AttributeError, ValueError):
+        return False
+    return True
 
 
 def test_every_import_keeps_to_its_floor() -> None:
@@ -66,6 +109,41 @@ def test_each_public_class_has_a_name_of_its_own() -> None:
         if isinstance(node, ast.ClassDef) and not node.name.startswith("_")
     )
     assert [name for name, times in found.items() if times > 1] == []
+
+
+def test_tests_import_from_support_modules_not_from_other_tests() -> None:
+    wrong = [
+        f"{path}: {name}"
+        for path, (own, scripts) in imports_of_tests().items()
+        for name in sorted(own | scripts)
+        if re.match(r"tests\b.*\.test_", name) and path not in MUTATION_TESTS
+    ]
+    assert wrong == []
+
+
+def test_scripts_in_tests_import_only_names_that_exist() -> None:
+    """Many run only in machines and containers, where a moved name would fail hours later."""
+    names = [
+        (path, name)
+        for path, (_, scripts) in imports_of_tests().items()
+        for name in sorted(scripts)
+        if path not in RUN_BY_OLDER_RELEASES
+    ]
+    assert any(path.startswith("tests/vm/") for path, _ in names)
+    assert [(path, name) for path, name in names if not exists(name)] == []
+
+
+@pytest.mark.parametrize(
+    ("script", "names"),
+    [
+        ("import sys, OURS.a.b; print(1)", {"a.b"}),
+        ("from OURS.a import b, c\nb.d(x.c.e)", {"a.b", "a.c", "a.b.d"}),
+        ("from OURS import (\n    a as b,\n)\nb.c()", {"a", "a.c"}),
+    ],
+)
+def test_imports_in_a_script_are_found(script: str, names: set[str]) -> None:
+    found = names_in_script(script.replace("OURS", "trialboot"))
+    assert found == {f"trialboot.{name}" for name in names}
 
 
 def test_the_daemon_keeps_no_boot_loader_in_memory() -> None:

@@ -11,7 +11,6 @@ import pytest
 
 from tests.fakes.folder import write
 from tests.unit.report.states import (
-    AT,  # noqa: F401
     GOOD_SHOWN,
     NEW,
     REFUSED,
