@@ -191,7 +191,7 @@ def _hand_over(node: Node) -> None:
     node.wait_phase("armed")
     trial = stories.reboot_into_trial(node, node.good)
     kernel_log = node.exec("dmesg").stdout
-    assert "trialboot: the watchdog is armed" in kernel_log
+    assert "trialboot: the watchdog is started" in kernel_log
     assert "trialboot: the watchdog runs on until systemd takes it over" in kernel_log
     assert node.read("/sys/class/watchdog/watchdog0/state").strip() == "active"
     assert node.read("/sys/class/watchdog/watchdog0/timeout").strip() == "60"

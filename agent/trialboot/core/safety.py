@@ -31,7 +31,7 @@ class SafetyFacts:
     watchdog_seconds: float | Unknown
     """RuntimeWatchdogSec of systemd; 0 is off."""
     early_watchdog: bool | Unknown
-    """The initrd of the next boot arms the watchdog, so a hang before systemd ends in a reset."""
+    """The initrd of the next boot starts the watchdog, so an early hang ends in a reset."""
 
 
 def protection(facts: SafetyFacts, notes: tuple[str, ...] = ()) -> Protection:
@@ -99,14 +99,14 @@ def against_watchdog(identities: tuple[str, ...] | Unknown) -> tuple[str, ...]:
 
 
 def against_runtime(seconds: float | Unknown) -> tuple[str, ...]:
-    """Return why systemd arms no watchdog, by its RuntimeWatchdogSec."""
+    """Return why systemd starts no watchdog, by its RuntimeWatchdogSec."""
     if isinstance(seconds, Unknown):
         return (f"RuntimeWatchdogSec of systemd is not known: {seconds.why}",)
-    return () if seconds else ("RuntimeWatchdogSec of systemd is off: no watchdog is armed",)
+    return () if seconds else ("RuntimeWatchdogSec of systemd is off: no watchdog runs",)
 
 
 def against_early(armed: bool | Unknown) -> tuple[str, ...]:  # noqa: FBT001  a fact, not a flag
     """Return why a hang before systemd runs does not end in a reset."""
     if isinstance(armed, Unknown):
-        return (f"whether the initrd arms a watchdog is not known: {armed.why}",)
-    return () if armed else ("no watchdog is armed in the initrd: a hang before systemd waits",)
+        return (f"whether the initrd starts a watchdog is not known: {armed.why}",)
+    return () if armed else ("the initrd starts no watchdog: an early hang needs a manual reset",)

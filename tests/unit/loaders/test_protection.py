@@ -51,7 +51,7 @@ def test_a_hang_before_systemd_is_covered_by_an_initrd_made_for_it(tmp_path):
         os.utime(initrd, (1, 1))
     found = protection_of(Grub(host))
     assert found.level is Level.PANIC_ONLY
-    assert found.reasons == ("no watchdog is armed in the initrd: a hang before systemd waits",)
+    assert found.reasons == ("the initrd starts no watchdog: an early hang needs a manual reset",)
     (tmp_path / WATCHDOG_IN_INITRD.lstrip("/")).unlink()
     assert protection_of(Grub(host)).level is Level.PANIC_ONLY
 
@@ -153,7 +153,7 @@ def test_the_watchdog_is_armed_by_the_initrd_of_the_kernel_not_by_a_small_one_be
     assert protection_of(Grub(host)).level is Level.FULL
     for initrd in (tmp_path / "boot").glob("initrd*"):
         os.utime(initrd, (1, 1))
-    assert "no watchdog is armed in the initrd" in str(protection_of(Grub(host)).reasons)
+    assert "the initrd starts no watchdog" in str(protection_of(Grub(host)).reasons)
 
 
 def test_the_watchdog_time_is_in_seconds(tmp_path):

@@ -339,7 +339,7 @@ def test_a_panic_and_a_hang_count_as_with_any_loader(tmp_path):
     host.write(entry, text.replace(" ro ", " ro panic=10 "))
     host.write("/sys/class/watchdog/watchdog0/identity", "iTCO_wdt\n")
     found = protection_of(SystemdBoot(folder_host(tmp_path, call=lambda *_: 30_000_000)))
-    early = "no watchdog is armed in the initrd: a hang before systemd waits"
+    early = "the initrd starts no watchdog: an early hang needs a manual reset"
     assert (found.level, found.reasons) == (Level.PANIC_ONLY, (early,))
     assert "a manual choice of the known-good" in found.notes[0]
 

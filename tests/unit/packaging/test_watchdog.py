@@ -201,7 +201,7 @@ def test_it_is_disarmed_where_nobody_would_take_it_over(initrd: Initrd, gone: st
     initrd.do("end", str(initrd.real))
     assert initrd.keeper_ends()
     assert initrd.heard() == b"V"
-    assert "is disarmed" in initrd.said()
+    assert "is stopped" in initrd.said()
 
 
 def test_an_initrd_that_never_ends_is_not_kept_alive_for_ever(initrd: Initrd) -> None:

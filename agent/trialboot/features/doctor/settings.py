@@ -41,7 +41,7 @@ _IN_FORCE: Final[Mapping[DoctorSetting, str]] = {
     DoctorSetting.WATCHDOG: (
         "in force from the next boot on, or now with «systemctl daemon-reexec»"
     ),
-    # An initrd that still arms the watchdog sees that the file is gone, and disarms it again.
+    # An initrd that still starts the watchdog sees that the file is gone, and stops it again.
     DoctorSetting.WATCHDOG_IN_INITRD: (
         f"in force in initrds that are built from now on: «{{rebuild}}». A rebuilt initrd {_TRIAL}"
     ),
@@ -167,12 +167,12 @@ def _set_watchdog(host: Host) -> None:
 def _check_hardware(host: Host) -> None:
     """Raise `HostError` if no hardware can end a hang."""
     if against := against_watchdog(safety_facts.watchdogs(host)):
-        raise HostError(f"{against[0]}: nothing to arm")
+        raise HostError(f"{against[0]}; nothing was set")
 
 
 def _set_watchdog_in_initrd(host: Host) -> None:
     _check_hardware(host)
-    # If systemd does not take over an armed watchdog, it resets a healthy machine.
+    # If systemd does not take over a running watchdog, it resets a healthy machine.
     if against := against_runtime(safety_facts.watchdog_seconds(host)):
         raise HostError(
             f"{against[0]}: first «trialboot doctor --set watchdog», then "

@@ -295,7 +295,7 @@ def test_a_hang_needs_a_watchdog_that_systemd_feeds() -> None:
     off = replace(RESETS, watchdog_seconds=0.0)
     assert against_failure(Failure.PANIC, off) == ()
     assert against_failure(Failure.HANG, off) == (
-        "RuntimeWatchdogSec of systemd is off: no watchdog is armed",
+        "RuntimeWatchdogSec of systemd is off: no watchdog runs",
     )
     none = replace(RESETS, watchdogs=())
     assert against_failure(Failure.HANG, none) == against_watchdog(())

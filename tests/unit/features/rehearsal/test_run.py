@@ -286,7 +286,7 @@ def test_what_it_has_shown_stands_until_the_cni_has_other_programs(host: BootHos
     store.save(host.host, RECORD, SHOWN)
     found = read_rehearsed(host.host, WANTED, (ROW,), None)
     assert (found.is_due, found.taken_with) == (False, "cni-1")
-    assert found.sentence == f"Rehearsed: {NEW} takes 1 object of the CNI."
+    assert found.sentence == f"Rehearsed: {NEW} accepted 1 eBPF object."
     store.save(host.host, RECORD, replace(SHOWN, programs="cni-0"))
     assert read_rehearsed(host.host, WANTED, (ROW,), None).is_due
     assert read_rehearsed(host.host, Fingerprint("other"), (ROW,), None).sentence == ""

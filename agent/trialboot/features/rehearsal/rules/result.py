@@ -22,6 +22,7 @@ from trialboot.features.load_test.rules.result import Accepted, Manifest, refusa
 from trialboot.features.rehearsal.rules.guest import Report, failed
 
 _NOT_PROVEN: Final = "refused, but not twice, or by the running kernel, too"
+_FEATURE: Final = "network feature"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -190,20 +191,25 @@ def sentence_of(rehearsal: Rehearsal) -> str:
     """Return a sentence with the result of a rehearsal, or with why it has none."""
     if rehearsal.unknown:
         return f"Not rehearsed: {rehearsal.unknown}."
-    parts = [
-        f"{counted(rehearsal.taken, 'object')} of the CNI" if rehearsal.taken else "",
-        f"{counted(rehearsal.steps, 'other thing')} that its network needs"
-        if rehearsal.steps
-        else "",
-    ]
-    refused = len(rehearsal.refused) + len(rehearsal.lost) + bool(rehearsal.initrd)
-    end = f", and refuses {counted(refused, 'thing')}" if refused else ""
-    takes = " and ".join(filter(None, parts)) or "nothing that could be tried"
-    root = "finds its root and " if rehearsal.finds_root else ""
-    more = f" {rehearsal.untried}." if rehearsal.untried else ""
+    accepted = _amounts((rehearsal.taken, "eBPF object"), (rehearsal.steps, _FEATURE))
+    refused = _amounts((len(rehearsal.refused), "eBPF program"), (len(rehearsal.lost), _FEATURE))
+    clauses = [f"accepted {accepted}" if accepted else "", f"refused {refused}" if refused else ""]
+    result = ", but ".join(filter(None, clauses)) or "was not tested against the network"
+    sentences = [f"Rehearsed: {rehearsal.release} {result}"]
+    if rehearsal.initrd:
+        sentences.append("It cannot use its initrd")
+    if rehearsal.finds_root:
+        sentences.append("Its initrd found the root file system")
+    if rehearsal.untried:
+        sentences.append(rehearsal.untried)
     if names := rehearsal.unmade:
-        more += f" {counted(len(names), 'other thing')} could not be tried: {listed(names)}."
-    return f"Rehearsed: {rehearsal.release} {root}takes {takes}{end}.{more}"
+        sentences.append(f"{counted(len(names), _FEATURE)} could not be tried: {listed(names)}")
+    return f"{'. '.join(sentences)}."
+
+
+def _amounts(*counts: tuple[int, str]) -> str:
+    """Return the counts that are not zero, each with its noun: `2 files and 1 link`."""
+    return " and ".join(counted(number, noun) for number, noun in counts if number)
 
 
 # --- when it is due -----------------------------------------------------------------------------

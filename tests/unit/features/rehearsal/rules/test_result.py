@@ -84,8 +84,8 @@ def test_a_kernel_that_takes_all_is_asked_once() -> None:
     assert (found.taken, found.steps, found.refused, found.unknown) == (1, 1, (), "")
     assert has_taken_all(found)
     assert sentence_of(replace(found, finds_root=True)) == (
-        "Rehearsed: 7.2 finds its root and takes 1 object of the CNI and 1 other thing that its "
-        "network needs."
+        "Rehearsed: 7.2 accepted 1 eBPF object and 1 network feature. Its initrd found the root "
+        "file system."
     )
 
 
@@ -133,8 +133,7 @@ def test_the_same_holds_for_all_else_that_the_network_needs() -> None:
     found = shown_by(FOUND, None, refuses, refuses, control)
     assert found.lost == (Lost(name="netkit", why="Unknown device type"),)
     assert sentence_of(found) == (
-        "Rehearsed: 7.2 takes nothing that could be tried, and refuses 1 thing. 1 other thing "
-        "could not be tried: wg."
+        "Rehearsed: 7.2 refused 1 network feature. 1 network feature could not be tried: wg."
     )
     (row,) = rows_of(found)
     assert (row.risk, row.why) == (Risk.CAUTION, "Unknown device type")
@@ -185,12 +184,23 @@ def test_an_initrd_that_cannot_be_unpacked_is_refused() -> None:
         "in a rehearsal its kernel could not use its initrd: ZSTD-compressed data is truncated",
     )
     assert sentence(rows).endswith("its kernel cannot use its initrd.")
-    assert sentence_of(found) == "Rehearsed: 7.2 takes 1 object of the CNI, and refuses 1 thing."
+    assert sentence_of(found) == "Rehearsed: 7.2 accepted 1 eBPF object. It cannot use its initrd."
+
+
+def test_sentence_contrasts_accepted_objects_with_refused_programs() -> None:
+    program = LostProgram(name="bpf_sock.o", program="connect", why="EINVAL", shipped=True)
+    assert sentence_of(replace(FOUND, taken=6, refused=(program,))) == (
+        "Rehearsed: 7.2 accepted 6 eBPF objects, but refused 1 eBPF program."
+    )
+
+
+def test_sentence_says_when_nothing_was_tested() -> None:
+    assert sentence_of(FOUND) == "Rehearsed: 7.2 was not tested against the network."
 
 
 def test_what_could_not_be_tried_is_told() -> None:
     assert sentence_of(replace(FOUND, taken=3, untried=UNTRIED)) == (
-        f"Rehearsed: 7.2 takes 3 objects of the CNI. {UNTRIED}."
+        f"Rehearsed: 7.2 accepted 3 eBPF objects. {UNTRIED}."
     )
 
 
