@@ -35,6 +35,8 @@ ROOT: Final = Path(__file__).parents[2]
 MANUALS: Final = sorted((ROOT / "docs/man").glob("*.md"))
 PAGES: Final = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")])
 ROW: Final = re.compile(r"^\| (`[^|]*`|[0-9]+) \|", re.MULTILINE)
+PACKAGE: Final = ROOT / "agent/trialboot"
+SOURCE_FOLDERS: Final = ("agent", "debian", "docs", "packaging", "systemd", "tests")
 LINK: Final = re.compile(r"\]\((?!https?:)([^)#]*)(#[^)]*)?\)")
 
 
@@ -187,6 +189,72 @@ def _anchor(heading: str) -> str:
     return re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
 
 
+def literals(document: Path) -> set[str]:
+    """Return the texts in backticks, outside code blocks."""
+    text = re.sub(r"(?s)```.*?```", "", document.read_text(encoding="utf-8"))
+    return set(re.findall(r"`([^`\n]+)`", text))
+
+
+def source_files() -> list[Path]:
+    """Return the files of the project, without compiled ones."""
+    paths = (path for folder in SOURCE_FOLDERS for path in (ROOT / folder).rglob("*"))
+    return [path for path in paths if path.is_file() and "__pycache__" not in path.parts]
+
+
+def test_documented_source_paths_exist() -> None:
+    """A path may be relative to any folder, such as `daemon/bus.py` or `laws.py`."""
+    files = "".join(f"/{path.relative_to(ROOT)}/\n" for path in source_files())
+    folders = "|".join([*SOURCE_FOLDERS, *(path.parent.name for path in PACKAGE.glob("*/*.py"))])
+    is_source = re.compile(rf"(?:{folders})/[\w./@-]*|\w[\w/-]*\.py").fullmatch
+    missing = [
+        (document.name, text)
+        for document in PAGES
+        for text in literals(document)
+        if is_source(text) and f"/{text.rstrip('/')}/" not in files
+    ]
+    assert missing == []
+
+
+def test_documented_identifiers_exist() -> None:
+    """Pages for operators and seen.md are left out: they also name other programs' settings."""
+    code = [ROOT / "Makefile", *(path for path in source_files() if path.suffix != ".md")]
+    words = {word for path in code for word in re.findall(rb"\w+", path.read_bytes())}
+    is_identifier = re.compile(r"(?=.*[A-Z_(])(?:[A-Z]\w+\.)?\w+(?:\([\w, .]*\))?").fullmatch
+    missing = [
+        (document.name, text)
+        for document in PAGES
+        if document.parent.name != "operations" and document.name != "seen.md"
+        for text in literals(document)
+        if is_identifier(text) and not words.issuperset(re.findall(rb"\w+", text.encode()))
+    ]
+    assert missing == []
+
+
+def listed_modules(title: str) -> set[str]:
+    """Return the modules and packages in the first column of a table of the architecture."""
+    table = page("docs/architecture.md").split(f"\n### {title}\n")[1].partition("\n#")[0]
+    paths = (path for cell in ROW.findall(table) for path in re.findall(r"`(.*?)`", cell))
+    return {
+        f"trialboot/{path}".removesuffix(".py").rstrip("/").replace("/", ".") for path in paths
+    }
+
+
+def test_trusted_code_tables_match_import_contracts() -> None:
+    contracts = tomllib.loads(page("pyproject.toml"))["tool"]["importlinter"]["contracts"]
+    reboots, writes = ({*c["protected_modules"], *c["allowed_importers"]} for c in contracts[:2])
+    without_features = set(contracts[2]["source_modules"])
+    assert listed_modules("Code that reboots") == reboots
+    assert listed_modules("Code that writes the boot loader") == writes
+    rest = listed_modules("Code that decides, and what it builds on")
+    assert without_features - reboots - writes <= rest <= without_features
+
+
+def test_architecture_lists_every_feature() -> None:
+    tree = page("docs/architecture.md").split("\n  features/")[1].partition("\n  cli/")[0]
+    features = sorted(path.parent.name for path in PACKAGE.glob("features/*/__init__.py"))
+    assert re.findall(r"(?m)^    (\w+)/", tree) == features
+
+
 def test_decisions_are_numbered_and_dated() -> None:
     decisions = sorted((ROOT / "docs/adr").glob("*.md"))
     for number, path in enumerate(decisions, 1):
@@ -253,6 +321,7 @@ def test_the_examples_reboot_only_for_a_change_that_nothing_speaks_against(
 def test_the_story_that_explains_stories_is_true() -> None:
     _, _, after = page("docs/testing.md").partition("```python\n")
     story, _, _ = after.partition("```")
+    assert "assert " in story
     exec(story, {})  # noqa: S102  our own page
 
 

@@ -226,7 +226,7 @@ CASES: Final[dict[str, list[tuple[dict[str, Any], Severity | None, str]]]] = {
         (dogs(early=WHY), Severity.UNKNOWN, "cannot be read"),
         (dogs(early=False), Severity.LOWERS, "needs a manual reset → update-initramfs -u"),
         ({**dogs(early=False), "has_dracut": True}, Severity.LOWERS, "→ dracut -f"),
-        (dogs(early=False, asked_early=False), Severity.LOWERS, "before systemd"),
+        (dogs(early=False, asked_early=False), Severity.LOWERS, "an early hang"),
     ],
     "RebootWatchdogSec": [
         (dogs(reboot=WHY), Severity.UNKNOWN, "cannot be read"),
