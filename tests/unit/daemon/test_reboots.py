@@ -1,61 +1,143 @@
-"""For whom a reboot of ours waits, and since when."""
-
-from pathlib import Path
-from types import SimpleNamespace
-from typing import Any
+"""Tests when the daemon reboots, what it waits for, and what calls a reboot off."""
 
 import pytest
 
-from tests.fakes.folder import Clock, folder_host, write
-from trialboot.config import PATH, Mode
-from trialboot.core.errors import RebootDelayedError
+from tests.unit.core.trial.samples import AT, GOOD, HERE, LEAVING, TRYING, WORSE, judged
+from tests.unit.daemon.rig import BACKUP
+from trialboot.config import Mode
+from trialboot.core.errors import HostError, RebootDelayedError
+from trialboot.core.trial.actions import Reboot, Secure
 from trialboot.core.trial.inhibitors import PATIENCE
-from trialboot.daemon.jobs import Tools
-from trialboot.daemon.reboots import Reboots
+from trialboot.core.trial.values import tell_cluster
+from trialboot.daemon.trial import DELAYED, TRY_AGAIN
+
+ROLLBACK = (Secure(GOOD.boot_set), Reboot("verdict worse", HERE))
+CHECK_LOCKS, SKIP_LOCKS = 1, 16
+"""The flags of logind's RebootWithFlags."""
 
 
-def test_a_reboot_that_was_called_off_has_used_up_no_patience(tmp_path: Path) -> None:
-    clock, modes = Clock(), [Mode.ARMED]
-    clock.sleep(1)
+def test_worse_verdict_secures_then_informs_then_reboots(start, caplog) -> None:
+    rig = start(TRYING)
+    rig.observer.during_flush = lambda: rig.bus.started.append(f"{rig.bus.reboots} so far")
+    rig.runner.advance(judged(WORSE))
+    assert rig.bus.started == ["pin", "node", "[] so far"]
+    assert rig.observer.flushed == [rig.stored]
+    assert rig.bus.reboots == [CHECK_LOCKS]
+    assert rig.publisher.counters == {"reboots": 1, "condemned": 1}
+    assert "rebooting into the known-good: verdict worse: because worse" in caplog.messages
 
-    def call(*words: Any, **_more: Any) -> Any:
-        assert words[3] == "ListInhibitors", "a backup is at work"
-        return [("shutdown", "backup", "it runs", "block", 0, 42)]
 
-    write(tmp_path, PATH, 'mode = "armed"\n')
-    tools: Any = Tools(
-        folder_host(tmp_path, monotonic=clock.monotonic, call=call),
-        *(SimpleNamespace(), SimpleNamespace()),
-        SimpleNamespace(is_system_leaving=lambda: False),
-    )
-    snapshots: Any = SimpleNamespace(runs=SimpleNamespace(manager=""), read_notes=lambda: None)
-    reboots = Reboots(
-        tools, snapshots, lambda: modes[-1], lambda: False, prepare=lambda: None, reload=None
-    )
+def test_cancelled_reboot_is_secured_and_requested_again(start) -> None:
+    rig = start(LEAVING, *ROLLBACK)
+    rig.runner.finish()
+    assert (rig.later(), rig.stored.todo) == (["pin"], ROLLBACK)
+    rig.bus.leaving = True
+    assert rig.later(TRY_AGAIN) == []
+    rig.bus.leaving = False
+    assert rig.starts_after(TRY_AGAIN, "pin")
+    assert rig.bus.reboots == [CHECK_LOCKS, CHECK_LOCKS]
+
+
+def test_foreign_shutdown_is_secured_but_needs_no_reboot(start) -> None:
+    rig = start(LEAVING, *ROLLBACK)
+    rig.bus.leaving = True
+    rig.runner.finish()
+    assert (rig.later(), rig.bus.reboots, rig.stored.todo) == (["pin"], [], ROLLBACK)
+
+
+def test_disarm_while_the_reboot_is_prepared_stops_it(start) -> None:
+    rig = start(LEAVING, *ROLLBACK)
+    rig.observer.during_flush = lambda: rig.configure("observe")
+    rig.runner.finish()
+    assert rig.bus.reboots == []
+    assert "the configuration says observe" in rig.troubles["decision"]
+    rig.later()
+    assert rig.runner.mode is Mode.OBSERVE
+    rig.later(TRY_AGAIN)
+    assert (rig.bus.reboots, rig.stored.todo) == ([], ())
+
+
+def test_reload_while_the_reboot_is_prepared_drops_it(start) -> None:
+    rig = start(LEAVING, *ROLLBACK)
+    rig.observer.during_flush = lambda: rig.switch_to("observe")
+    rig.runner.finish()
+    assert (rig.bus.reboots, rig.stored.todo) == ([], ())
+
+
+def test_sigterm_while_the_reboot_is_prepared_leaves_it_to_the_next_daemon(start) -> None:
+    rig = start(LEAVING, *ROLLBACK)
+    rig.observer.during_flush = lambda: setattr(rig, "stopping", True)
+    rig.runner.finish()
+    assert (rig.bus.reboots, rig.stored.todo) == ([], ROLLBACK)
+    assert "trialbootd is being stopped" in rig.troubles["decision"]
+
+
+def test_stored_reboot_is_dropped_in_observe_mode(start, caplog) -> None:
+    rig = start(LEAVING, *ROLLBACK, mode="observe")
+    rig.runner.finish()
+    assert (rig.pinned, rig.bus.reboots, rig.stored.todo) == ([], [], ())
+    assert rig.observer.flushed == []
+    assert "not rebooting, because the operator chose to observe" in caplog.text
+
+
+def test_broken_configuration_does_not_stop_a_rollback(start) -> None:
+    rig = start(LEAVING, *ROLLBACK)
+    rig.switch_to("neither")
+    rig.runner.finish()
+    assert rig.bus.reboots == [CHECK_LOCKS]
+
+
+def test_failed_secure_is_followed_by_no_reboot(start) -> None:
+    rig = start(LEAVING, *ROLLBACK)
+    rig.pin_errors = [HostError("the default is another entry")]
+    rig.runner.finish()
+    assert (rig.bus.reboots, rig.stored.todo) == ([], ROLLBACK)
+
+
+def test_lock_delays_the_reboot_until_patience_is_over(start) -> None:
+    rig = start(LEAVING, tell_cluster(LEAVING, AT, "TrialFailed", "worse"), *ROLLBACK)
+    rig.bus.locks = [BACKUP]
+    rig.runner.finish()
+    assert rig.later() == ["pin"]
+    assert "backup (process 42) blocks it" in rig.troubles["decision"]
+    assert rig.starts_after(DELAYED, "pin")
+    assert (rig.bus.reboots, rig.observer.flushed) == ([], [])
+    rig.later(PATIENCE - DELAYED)
+    assert rig.bus.reboots == [SKIP_LOCKS]
+
+
+def test_reboot_that_was_called_off_has_used_up_no_patience(start) -> None:
+    rig = start(LEAVING)
+    rig.bus.locks = [BACKUP]
     with pytest.raises(RebootDelayedError):
-        reboots.request("worse")
-    modes.append(Mode.OBSERVE)
-    reboots.request("worse")
-    modes.append(Mode.ARMED)
-    clock.sleep(PATIENCE)
+        rig.runner.reboot("worse")
+    rig.switch_to("observe")
+    rig.runner.reboot("worse")
+    rig.switch_to("armed")
+    rig.clock.sleep(PATIENCE)
     with pytest.raises(RebootDelayedError):
-        reboots.request("worse again")
+        rig.runner.reboot("worse again")
 
 
-def test_a_package_run_of_which_only_the_notes_tell_holds_up_a_reboot(tmp_path: Path) -> None:
-    """It began before the daemon did, which finishes its last decision before all else."""
-    write(tmp_path, PATH, 'mode = "armed"\n')
-    tools: Any = Tools(
-        folder_host(tmp_path, monotonic=lambda: 1.0, call=lambda *_words, **_more: []),
-        *(SimpleNamespace(), SimpleNamespace()),
-        SimpleNamespace(is_system_leaving=lambda: False),
-    )
-    runs = SimpleNamespace(manager="")
-    snapshots: Any = SimpleNamespace(
-        runs=runs, read_notes=lambda: setattr(runs, "manager", "dpkg")
-    )
-    reboots = Reboots(
-        tools, snapshots, lambda: Mode.ARMED, lambda: False, prepare=lambda: None, reload=None
-    )
-    with pytest.raises(RebootDelayedError, match="dpkg"):
-        reboots.request("worse")
+def test_package_run_with_unread_notes_delays_the_reboot(start) -> None:
+    rig = start(LEAVING, *ROLLBACK)
+    rig.begin_package_run()
+    rig.runner.finish()
+    assert rig.bus.reboots == []
+    assert "a package run is under way (apt)" in rig.troubles["decision"]
+
+
+def test_package_run_that_begins_while_the_reboot_is_prepared_delays_it(start) -> None:
+    rig = start(LEAVING, *ROLLBACK)
+    rig.observer.during_flush = rig.begin_package_run
+    rig.runner.finish()
+    assert (rig.bus.reboots, rig.stored.todo) == ([], ROLLBACK)
+
+
+def test_broken_disk_does_not_stop_a_rollback(start) -> None:
+    rig = start(TRYING)
+    rig.break_disk()
+    rig.runner.advance(judged(WORSE))
+    assert rig.bus.reboots == [CHECK_LOCKS]
+    assert rig.pinned == [f"Secure good, Reboot {HERE}"]
+    assert rig.troubles["record"] == "the disk accepts no record: this trial is kept in memory"

@@ -1,0 +1,247 @@
+"""The real parts of the daemon that run a trial, on a folder, with a stand-in for the bus."""
+
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from tests.fakes.folder import Clock, folder_host, write
+from tests.unit.core.trial.outlooks import OUTLOOK
+from tests.unit.core.trial.samples import AT, HERE, todo_of
+from trialboot.config import PATH
+from trialboot.core.errors import HostError, TrialbootError
+from trialboot.core.facts import Unknown
+from trialboot.core.trial.actions import Action
+from trialboot.core.trial.outlook import Outlook
+from trialboot.core.trial.values import Choice, Decision, Trial
+from trialboot.daemon.jobs import Jobs, Tools
+from trialboot.daemon.judging import Judging
+from trialboot.daemon.loop import Loop
+from trialboot.daemon.settings import CurrentConfig
+from trialboot.daemon.snapshots import Snapshots
+from trialboot.daemon.state import StatePublisher
+from trialboot.daemon.trial import TrialRunner
+from trialboot.report.state import View
+from trialboot.report.state_file import read_state
+from trialboot.writers import store
+
+BACKUP = ("shutdown", "backup", "it runs", "block", 0, 42)
+"""A lock against shutdowns, as logind lists it."""
+_APT = 777
+
+
+class FakeBus:
+    """Answers as systemd and logind do. Units are named without `trialboot-` and `.service`."""
+
+    def __init__(self) -> None:
+        self.started: list[str] = []
+        self.workers: dict[str, Callable[[], str]] = {}
+        """What a unit does while the daemon waits for it; each returns the result of its job."""
+        self.running: set[str] = set()
+        """The units that somebody else has started."""
+        self.masked: set[str] = set()
+        self.leaving = self.starting = False
+        self.is_synchronised = True
+        self.before_kernel: float | None = 5.0
+        self.locks: list[tuple[object, ...]] = []
+        self.reboots: list[int] = []
+        """The flags of each request."""
+        self._queued: list[str] = []
+
+    def watch_jobs(self, done: Callable[[str, str, str], None]) -> None:
+        self._done = done
+
+    def start_unit(self, unit: str) -> str:
+        if _short(unit) in self.masked:
+            raise HostError(f"Unit {unit} is masked.")
+        self.started.append(_short(unit))
+        if _short(unit) in self.workers:
+            self._queued.append(unit)
+        return f"/{unit}"
+
+    def pump(self) -> None:
+        queued, self._queued = self._queued, []
+        for unit in queued:
+            self._done(f"/{unit}", unit, self.workers[_short(unit)]())
+
+    def job_of(self, unit: str) -> str:
+        return "/foreign" if _short(unit) in self.running else ""
+
+    def is_leaving(self) -> bool:
+        return self.leaving
+
+    def has_started(self) -> bool:
+        return not self.starting
+
+    def seconds_before_kernel(self) -> float:
+        if self.before_kernel is None:
+            raise HostError("systemd does not answer")
+        return self.before_kernel
+
+    def call(self, *words: Any, **_options: object) -> object:
+        match words[3:]:
+            case ("ListInhibitors",):
+                return self.locks
+            case ("RebootWithFlags", flags):
+                return self.reboots.append(flags)
+            case ("MaskUnitFiles", units, *_):
+                return self.masked.update(map(_short, units))
+            case ("Reload",):
+                return None
+            case ("Get", _, "NTPSynchronized"):
+                return self.is_synchronised
+            case _:
+                raise HostError(f"{words[3]} is not answered here")
+
+
+def _short(unit: str) -> str:
+    return unit.removeprefix("trialboot-").removesuffix(".service")
+
+
+class Recorder:
+    """An `Observer` that remembers its calls."""
+
+    def __init__(self) -> None:
+        self.decisions: list[Decision] = []
+        self.flushed: list[Decision] = []
+        """The last recorded decision at each flush."""
+        self.during_flush: Callable[[], object] = lambda: None
+
+    def record(self, decision: Decision, _outlook: Outlook | None) -> None:
+        self.decisions.append(decision)
+
+    def flush(self) -> None:
+        self.flushed.extend(self.decisions[-1:])
+        self.during_flush()
+
+
+class Rig:
+    """A daemon that has just started with a stored decision, and has done nothing yet."""
+
+    def __init__(self, root: Path, trial: Trial, *todo: Action, mode: str = "armed") -> None:
+        self.root, self.clock, self.bus, self.observer = root, Clock(), FakeBus(), Recorder()
+        self.clock.sleep(1000)
+        self.host = host = folder_host(
+            root, now=self.clock.now, monotonic=self.clock.monotonic, call=self.bus.call
+        )
+        self.stopping = False
+        self.pinned: list[str] = []
+        """What the pin worker has found to do at each of its runs."""
+        self.pin_errors: list[TrialbootError] = []
+        """Why its next runs fail."""
+        self.bus.workers.update(pin=self._pin, node=lambda: "done")
+        write(root, "/proc/sys/kernel/random/boot_id", f"{HERE}\n")
+        self.set_uptime(100)
+        self.configure(mode)
+        decision = Decision(trial=trial, todo=todo)
+        store.save_decision(host, decision)
+        self.loop = loop = Loop(host)
+        self.publisher = StatePublisher(host, loop.timer(lambda: None), self._view)
+        self.settings = CurrentConfig(host, self.publisher)
+        bus: Any = self.bus
+        tools = Tools(host, loop, self.publisher, Jobs(host, bus, loop, self.publisher))
+        tools.jobs.watch()
+        self.snapshots = Snapshots(tools)
+        self.runner = TrialRunner(
+            tools,
+            self.snapshots,
+            self.settings,
+            lambda: self.stopping,
+            observer=self.observer,
+            decision=decision,
+            reload=loop.timer(self.reload),
+        )
+        self.judging = Judging(tools, bus, self.snapshots, self.runner, self.settings)
+
+    def _view(self) -> View:
+        return View(
+            at=self.host.moment(),
+            mode=str(self.runner.mode),
+            trial=self.trial,
+            outlook=None,
+            verifying=self.judging.is_running,
+        )
+
+    def _pin(self) -> str:
+        self.pinned.append(todo_of(store.load_decision(self.host)))
+        if not self.pin_errors:
+            return "done"
+        error = self.pin_errors.pop(0)
+        self.leave_trouble("pin", error)
+        return "failed"
+
+    # --- what happens to the daemon
+
+    def leave_trouble(self, worker: str, error: TrialbootError) -> None:
+        """Store why a worker has failed, as its service does."""
+        trouble = store.Trouble(kind=type(error).__name__, why=str(error), **vars(error))
+        store.trouble_of(worker).save(self.host, trouble)
+
+    def configure(self, mode: str) -> None:
+        """Write the configuration, which the daemon has not read then."""
+        write(self.root, PATH, f'mode = "{mode}"\n')
+
+    def reload(self) -> None:
+        self.settings.read(self.trial)
+
+    def switch_to(self, mode: str) -> None:
+        self.configure(mode)
+        self.reload()
+
+    def set_uptime(self, seconds: float) -> None:
+        write(self.root, "/proc/uptime", f"{seconds:.2f} 0.00\n")
+
+    def begin_package_run(self) -> None:
+        """Leave the note of a running apt-get, which the daemon has not read then."""
+        write(self.root, f"/proc/{_APT}/stat", f"{_APT} (apt-get) S {'0 ' * 18}1000 0\n")
+        note = f"event=begin\nup=90.00\nboot={HERE}\npid=900\nchain={_APT}:apt-get\nend\n"
+        write(self.root, f"{store.SPOOL}/1-begin.ev", note)
+
+    def break_disk(self) -> None:
+        """Make the decision unwritable; the one for this boot only can still be written."""
+        decision = self.host.path(f"{store.STATE}/decision.json")
+        decision.unlink()
+        decision.mkdir()
+
+    def repair_disk(self) -> None:
+        self.host.path(f"{store.STATE}/decision.json").rmdir()
+
+    def later(self, seconds: float = 0.0) -> list[str]:
+        """Let time pass, run what is due then, and return the units started since the last call.
+
+        A snapshot ends at once, without a result. The node worker is left out.
+        """
+        self.clock.sleep(seconds)
+        for task in self.loop.take_due():
+            task()
+        started, self.bus.started = self.bus.started, []
+        if "snapshot" in started:
+            self.snapshots.end()
+        return [unit for unit in started if unit != "node"]
+
+    def starts_after(self, seconds: float, unit: str) -> bool:
+        """Return whether a unit is started after so many seconds, and not a second earlier."""
+        return unit not in self.later(seconds - 1) and unit in self.later(1)
+
+    # --- what has become of it
+
+    @property
+    def trial(self) -> Trial:
+        return self.runner.decision.trial
+
+    @property
+    def stored(self) -> Decision:
+        return store.load_decision(self.host)
+
+    @property
+    def state(self) -> dict[str, Any]:
+        return read_state(self.host)
+
+    @property
+    def troubles(self) -> dict[str, str]:
+        return dict(line.split(": ", 1) for line in self.publisher.trouble)
+
+
+def outlook_of(running: Choice | Unknown, wanted: Choice | Unknown, **more: Any) -> Outlook:
+    """Return what a snapshot of the rig's boot finds."""
+    return replace(OUTLOOK, taken_at=AT, boot=HERE, running=running, wanted=wanted, **more)

@@ -1,0 +1,240 @@
+"""Tests which results of the verify worker reach the trial, and when the next one starts."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.fakes.folder import write
+from tests.unit.core.trial.samples import (
+    GOOD,
+    LATER,
+    NEW,
+    SOUND,
+    STEADY,
+    TRYING,
+    UNSURE,
+    WAITING,
+    WORSE,
+    judged,
+)
+from tests.unit.daemon.rig import Rig, outlook_of
+from trialboot.config import Verify
+from trialboot.core.errors import ConfigError
+from trialboot.core.trial.judging import SHORTEST_PAUSE
+from trialboot.core.verify.unlearned import Unlearned
+from trialboot.core.verify.verdict import Verdict
+from trialboot.core.words import Outcome, Phase
+from trialboot.daemon.jobs import CANCELED
+from trialboot.writers import store
+
+TIMES = Verify()
+
+
+def begin(rig: Rig) -> None:
+    rig.judging.verifications.begin()
+    assert rig.later() == ["verify"]
+
+
+def end(rig: Rig, verdict: Verdict | None, result: str = "done") -> None:
+    if verdict:
+        store.JUDGEMENT.save(rig.host, judged(verdict))
+    rig.judging.end(result)
+
+
+def verify(rig: Rig, verdict: Verdict | None, result: str = "done") -> None:
+    begin(rig)
+    end(rig, verdict, result)
+
+
+def test_running_verification_is_published(start) -> None:
+    rig = start(STEADY)
+    begin(rig)
+    assert rig.state["verifying"]
+    end(rig, SOUND)
+    assert not rig.state["verifying"]
+
+
+def test_sound_verdict_blesses_and_keeps_the_programs(start, caplog) -> None:
+    rig = start(TRYING)
+    verify(rig, SOUND)
+    assert (rig.trial.known_good, rig.snapshots.stale) == (NEW.boot_set, True)
+    assert rig.later() == ["pin", "keep-objects", "snapshot"]
+    assert "verdict sound: because sound" in caplog.messages
+    assert rig.starts_after(TIMES.repeat_seconds, "verify")
+
+
+def test_worse_verdict_at_rest_only_takes_a_snapshot(start) -> None:
+    rig = start(STEADY)
+    verify(rig, WORSE)
+    assert (rig.trial.judged, rig.snapshots.stale, rig.later()) == (WORSE, False, ["snapshot"])
+
+
+def test_contract_that_is_due_brings_the_next_verification_forward(start) -> None:
+    rig = start(STEADY)
+    store.UNLEARNED.save(rig.host, Unlearned(why="the agent is young", seconds=200))
+    verify(rig, SOUND)
+    assert rig.starts_after(200, "verify")
+
+
+@pytest.mark.parametrize(("running", "started"), [(GOOD, []), (None, ["snapshot"])])
+def test_package_run_delays_the_snapshot_only_if_it_is_known_what_runs(
+    start, running, started
+) -> None:
+    rig = start(replace(STEADY, running=running))
+    rig.begin_package_run()
+    rig.snapshots.read_notes()
+    verify(rig, UNSURE)
+    assert rig.later() == started
+
+
+@pytest.mark.parametrize(("trial", "started"), [(STEADY, []), (TRYING, ["verify"])])
+def test_package_run_delays_a_repeated_verification_only_at_rest(start, trial, started) -> None:
+    rig = start(replace(trial, judged=UNSURE))
+    rig.begin_package_run()
+    rig.snapshots.read_notes()
+    rig.judging.verifications.begin()
+    assert rig.later() == started
+
+
+def test_boot_duration_ends_with_the_first_verdict(start) -> None:
+    rig = start(STEADY)
+    verify(rig, UNSURE)
+    rig.later()
+    rig.set_uptime(700)
+    verify(rig, UNSURE)
+    assert store.BOOT_DURATION.load(rig.host) == 105
+
+
+def test_unknown_boot_duration_does_not_lose_the_verdict(start, caplog) -> None:
+    rig = start(STEADY)
+    rig.bus.before_kernel = None
+    verify(rig, SOUND)
+    assert rig.trial.judged == SOUND
+    assert "not known how long this boot took: systemd does not answer" in caplog.messages
+
+
+# --- results that do not count
+
+
+def test_dead_worker_is_restarted_before_the_deadline(start) -> None:
+    rig = start(TRYING)
+    rig.set_uptime(TIMES.deadline_seconds - 1)
+    rig.leave_trouble("verify", ConfigError("contract.toml:3"))
+    verify(rig, WORSE, "failed")
+    assert (rig.trial, store.JUDGEMENT.load(rig.host)) == (TRYING, None)
+    assert rig.troubles == {"verify": "contract.toml:3"}
+    assert rig.starts_after(SHORTEST_PAUSE, "verify")
+    end(rig, SOUND)
+    assert rig.troubles == {}
+
+
+def test_dead_worker_after_the_deadline_makes_the_verdict_unsure(start) -> None:
+    rig = start(TRYING)
+    rig.set_uptime(TIMES.deadline_seconds)
+    rig.leave_trouble("verify", ConfigError("contract.toml:3"))
+    verify(rig, None, "failed")
+    assert rig.trial.judged.outcome is Outcome.UNSURE
+    assert rig.trial.judged.reasons == ("this boot was not judged: contract.toml:3",)
+    assert (rig.trial.phase, rig.bus.reboots) == (Phase.TRIAL, [])
+
+
+def test_damaged_judgement_makes_the_verdict_unsure(start) -> None:
+    rig = start(STEADY)
+    write(rig.root, store.JUDGEMENT, "{")
+    verify(rig, None)
+    assert rig.trial.judged.outcome is Outcome.UNSURE
+
+
+def test_only_the_first_cancellation_since_a_verdict_is_excused(start) -> None:
+    rig, outcomes = start(replace(STEADY, judged=SOUND)), []
+    for result in (CANCELED, "done", CANCELED, CANCELED):
+        rig.later()
+        verify(rig, SOUND, result)
+        outcomes.append(rig.trial.judged.outcome)
+    assert outcomes == [Outcome.SOUND, Outcome.SOUND, Outcome.SOUND, Outcome.UNSURE]
+
+
+def test_failures_do_not_use_up_the_excused_cancellation(start) -> None:
+    rig = start(TRYING)
+    for result in ("failed", CANCELED):
+        verify(rig, None, result)
+    assert rig.trial.judged is None
+    rig.set_uptime(TIMES.deadline_seconds)
+    verify(rig, None, "failed")
+    assert rig.trial.judged.outcome is Outcome.UNSURE
+
+
+def test_worse_verdict_during_a_shutdown_does_not_count(start, caplog) -> None:
+    rig = start(TRYING)
+    rig.bus.leaving = True
+    verify(rig, WORSE)
+    assert rig.trial == TRYING
+    assert "the system goes down: what was being verified is not judged" in caplog.messages
+
+
+def test_sound_verdict_during_a_shutdown_counts(start) -> None:
+    rig = start(TRYING)
+    rig.bus.leaving = True
+    verify(rig, SOUND)
+    assert rig.trial.known_good == NEW.boot_set
+
+
+def test_verification_from_before_the_trial_is_repeated_at_once(start, caplog) -> None:
+    rig = start(replace(WAITING, boot=LATER))
+    begin(rig)
+    rig.runner.learn_boot(outlook_of(NEW, NEW))
+    end(rig, SOUND)
+    assert (rig.trial.phase, store.JUDGEMENT.load(rig.host)) == (Phase.TRIAL, None)
+    assert rig.later() == ["verify"]
+    assert "what runs was not known when this verification began: once more" in caplog.messages
+
+
+def test_verification_of_an_earlier_daemon_does_not_end_a_trial(start) -> None:
+    rig = start(TRYING)
+    rig.bus.running = {"verify"}
+    verify(rig, SOUND)
+    assert (rig.trial.phase, rig.later()) == (Phase.TRIAL, ["verify"])
+
+
+# --- when it starts
+
+
+@pytest.mark.parametrize(
+    ("verdict", "answers", "is_running", "is_repeated"),
+    [
+        (WORSE, (False, True), False, True),
+        (WORSE, (False, True), True, False),
+        (SOUND, (False, True), False, False),
+        (WORSE, (True, True), False, False),
+        (WORSE, (False, False), False, False),
+    ],
+)
+def test_unsound_boot_is_verified_again_when_the_api_server_is_back(
+    start, caplog, verdict, answers, is_running, is_repeated
+) -> None:
+    rig = start(replace(STEADY, judged=verdict))
+    if is_running:
+        begin(rig)
+    for answered in answers:
+        rig.judging.follow_api_server(answered=answered)
+    assert ("the API server answers again" in caplog.text) is is_repeated
+    assert rig.later() == (["verify"] if is_repeated else [])
+
+
+def test_first_verification_waits_for_startup_while_that_delays_no_verdict(start) -> None:
+    rig = start(STEADY)
+    rig.bus.starting = True
+    rig.set_uptime(5)
+    rig.judging.verifications.begin_first()
+    assert rig.starts_after(TIMES.minimum_settle_seconds - TIMES.settle_seconds - 5, "verify")
+
+
+@pytest.mark.parametrize(("starting", "running"), [(False, set()), (True, {"boot-check"})])
+def test_first_verification_does_not_wait_after_startup_or_for_boot_check(
+    start, starting, running
+) -> None:
+    rig = start(STEADY)
+    rig.bus.starting, rig.bus.running = starting, running
+    rig.set_uptime(5)
+    rig.judging.verifications.begin_first()
+    assert rig.later() == ["verify"]

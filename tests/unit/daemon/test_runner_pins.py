@@ -1,0 +1,282 @@
+"""Tests how `TrialRunner` runs the pin worker, and what it does if that or the disk fails."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.fakes.folder import write
+from tests.unit.core.trial.samples import (
+    AT,
+    BLIND,
+    FRESH,
+    GOOD,
+    HERE,
+    LATER,
+    NEW,
+    PIN_AND_TRY,
+    RETRY,
+    SOUND,
+    STEADY,
+    WAITING,
+    booted,
+    judged,
+    seen,
+)
+from tests.unit.daemon.rig import outlook_of
+from trialboot.core.errors import (
+    HostError,
+    LoaderError,
+    NotGivenBackError,
+    VaultError,
+    VaultRoomError,
+)
+from trialboot.core.trial.actions import BootOnce, ForgetOnce, Keep, PinKnownGood, Unpin
+from trialboot.core.trial.events import Damaged, DrillWanted, Held
+from trialboot.core.trial.values import Failure
+from trialboot.core.words import Phase
+from trialboot.daemon.trial import GIVE_BACK_AGAIN, TRY_AGAIN
+from trialboot.nextboot import drill
+
+ARMING = (PinKnownGood(GOOD.boot_set), Keep(NEW.boot_set, NEW.entry), BootOnce(NEW.entry))
+GIVE_BACK = (ForgetOnce(), Unpin())
+HOLD = Held(at=AT, why="freeze")
+REFUSED = LoaderError("grubenv is read-only")
+
+
+def test_decision_is_stored_before_the_pin_worker_runs_and_published_after(start, caplog) -> None:
+    rig = start(STEADY)
+    assert rig.runner.advance(seen(NEW))
+    assert rig.pinned == [PIN_AND_TRY]
+    assert (rig.stored.trial.phase, rig.stored.todo) == (Phase.ARMED, ())
+    assert rig.observer.decisions == [rig.stored]
+    assert rig.state["phase"] == "armed"
+    assert caplog.messages == [rig.trial.story[-1].text]
+
+
+def test_event_that_changes_nothing_is_accepted_silently(start, caplog) -> None:
+    rig = start(STEADY)
+    assert rig.runner.advance(seen(GOOD))
+    assert (rig.later(), caplog.messages) == ([], [])
+
+
+def test_changed_trial_relabels_the_node(start) -> None:
+    rig = start(STEADY)
+    rig.runner.advance(judged(SOUND))
+    rig.later()
+    rig.runner.advance(HOLD)
+    assert rig.runner.node.start in rig.loop.take_due()
+
+
+def test_stored_one_shot_is_not_set_in_observe_mode(start, caplog) -> None:
+    rig = start(WAITING, *ARMING, mode="observe")
+    rig.runner.finish()
+    assert ("pin" in rig.later(), rig.stored.todo) == (False, ())
+    assert "not pinning, because the operator chose to observe meanwhile" in caplog.messages
+
+
+def test_loader_is_given_back_in_observe_mode(start) -> None:
+    rig = start(STEADY, *GIVE_BACK, mode="observe")
+    rig.runner.finish()
+    assert (rig.pinned, rig.stored.trial.pinned) == (["ForgetOnce, Unpin"], False)
+
+
+def test_nothing_is_armed_with_a_loader_that_is_only_read(start) -> None:
+    rig = start(STEADY)
+    rig.runner.outlook = outlook_of(GOOD, NEW, controlled=False)
+    rig.runner.advance(seen(NEW))
+    assert (rig.trial.phase, rig.trial.pinned) == (Phase.STEADY, False)
+
+
+@pytest.mark.parametrize(("todo", "masked"), [(ARMING, {"kexec"}), ((ForgetOnce(),), set())])
+def test_only_a_one_shot_masks_the_kexec_script(start, todo, masked) -> None:
+    rig = start(WAITING, *todo)
+    write(rig.root, "/etc/init.d/kexec")
+    rig.runner.finish()
+    assert rig.bus.masked == masked
+
+
+def test_drill_has_its_order_on_disk(start) -> None:
+    rig = start(replace(STEADY, judged=SOUND))
+    rig.runner.advance(DrillWanted(at=AT, boot=HERE, failure=Failure.PANIC))
+    assert drill.read_order(rig.host, rig.trial) is not None
+
+
+# --- a decision that is not finished
+
+
+def test_failed_pin_is_reported_and_retried(start) -> None:
+    rig = start(STEADY)
+    rig.pin_errors = [REFUSED]
+    assert rig.runner.advance(seen(NEW)), "the event is stored"
+    assert rig.troubles == {"decision": "grubenv is read-only; tried again every 300 s"}
+    assert (rig.later(), rig.stored.todo) == (["pin"], ARMING)
+    assert rig.starts_after(TRY_AGAIN, "pin")
+    assert (rig.troubles, rig.stored.todo) == ({}, ())
+    assert rig.observer.decisions[-1] == rig.stored
+    assert rig.later() == ["snapshot"]
+
+
+def test_failed_retry_requests_no_snapshot(start) -> None:
+    rig = start(WAITING, *ARMING)
+    rig.pin_errors = [REFUSED]
+    rig.runner.finish()
+    assert rig.later() == ["pin"]
+
+
+def test_old_reason_does_not_explain_a_killed_pin_worker(start) -> None:
+    rig = start(WAITING, *ARMING)
+    rig.leave_trouble("pin", VaultError("of last week"))
+    rig.bus.workers["pin"] = lambda: "timeout"
+    rig.runner.finish()
+    assert rig.troubles["decision"].startswith("trialboot-pin.service ended: timeout")
+    assert rig.stored.todo == ARMING
+
+
+def test_event_follows_the_rest_of_the_last_decision(start) -> None:
+    rig = start(WAITING, *ARMING)
+    assert rig.runner.advance(RETRY)
+    assert (rig.pinned, rig.stored.trial.forgiven_at) == ([PIN_AND_TRY], AT)
+
+
+def test_event_is_dropped_while_the_last_decision_cannot_be_finished(start) -> None:
+    rig = start(WAITING, *ARMING)
+    rig.pin_errors = [REFUSED]
+    assert rig.runner.advance(HOLD) is False
+    assert (rig.stored.trial, rig.stored.todo) == (WAITING, ARMING)
+
+
+def test_running_candidate_overtakes_its_unfinished_arming(start) -> None:
+    rig = start(replace(WAITING, boot=LATER), *ARMING)
+    rig.pin_errors = [REFUSED]
+    assert rig.runner.advance(booted(NEW, HERE))
+    assert rig.trial.phase is Phase.TRIAL
+    assert rig.pinned == [PIN_AND_TRY, "ForgetOnce, cordon"]
+
+
+def test_nothing_is_armed_until_it_can_be_stored(start) -> None:
+    rig = start(STEADY)
+    rig.break_disk()
+    assert rig.runner.advance(seen(NEW)) is False
+    assert (rig.pinned, rig.trial, set(rig.troubles)) == ([], STEADY, {"record"})
+    rig.repair_disk()
+    assert rig.runner.advance(seen(NEW))
+    assert (rig.pinned, rig.troubles) == ([PIN_AND_TRY], {})
+
+
+# --- the vault
+
+
+def test_candidate_that_cannot_be_kept_is_withdrawn(start) -> None:
+    rig = start(WAITING, *ARMING)
+    rig.pin_errors = [VaultError("its initrd has changed")]
+    rig.runner.finish()
+    assert (rig.trial.phase, rig.trial.lack) == (Phase.STEADY, None)
+    assert rig.pinned == [PIN_AND_TRY, "ForgetOnce"]
+    assert rig.troubles == {"vault": "its initrd has changed"}
+    assert "snapshot" not in rig.later(), "it would arm the same candidate at once"
+    rig.runner.advance(RETRY)
+    assert rig.troubles == {}
+
+
+@pytest.mark.parametrize("mode", ["armed", "observe"])
+def test_vault_trouble_of_an_unpinned_host_stays_while_it_is_armed(start, mode) -> None:
+    rig = start(FRESH)
+    rig.pin_errors = [VaultError("its initrd has changed")]
+    rig.runner.advance(judged(SOUND))
+    rig.switch_to(mode)
+    rig.runner.advance(RETRY)
+    assert ("vault" in rig.troubles) is (mode == "armed")
+
+
+def test_full_vault_records_the_space_that_is_needed(start) -> None:
+    rig, lacks = start(WAITING, *ARMING), 1 << 60
+    rig.pin_errors = [VaultRoomError("no room", "/boot", lacks)]
+    rig.runner.finish()
+    assert (rig.trial.lack.place, rig.trial.lack.enough > lacks) == ("/boot", True)
+
+
+def test_vault_at_its_size_limit_records_no_lack_of_space(start) -> None:
+    rig = start(WAITING, *ARMING)
+    rig.pin_errors = [VaultRoomError("the vault is at its limit")]
+    rig.runner.finish()
+    assert (rig.trial.phase, rig.trial.lack) == (Phase.STEADY, None)
+
+
+def test_failed_withdrawal_is_retried(start) -> None:
+    rig = start(WAITING, *ARMING)
+    rig.pin_errors = [VaultError("its initrd has changed"), REFUSED]
+    rig.runner.finish()
+    assert (rig.later(), rig.stored.todo) == (["pin", "pin"], (ForgetOnce(),))
+    assert rig.starts_after(TRY_AGAIN, "pin")
+
+
+def test_vault_error_of_a_one_shot_alone_is_retried(start) -> None:
+    rig = start(WAITING, BootOnce(NEW.entry))
+    rig.pin_errors = [VaultError("it cannot be tidied")]
+    rig.runner.finish()
+    assert (rig.trial.phase, set(rig.troubles)) == (Phase.ARMED, {"decision"})
+
+
+def test_failed_repair_is_reported_and_delays_nothing(start) -> None:
+    rig = start(STEADY)
+    rig.pin_errors = [VaultError("no copy is left")]
+    rig.runner.advance(Damaged(at=AT, why=("its kernel is gone",)))
+    assert rig.troubles == {"repair": "no copy is left; tried again with the next snapshot"}
+    assert rig.stored.todo == ()
+
+
+# --- giving the boot loader back
+
+
+@pytest.mark.parametrize(
+    ("mode", "once_pending", "error", "is_postponed"),
+    [
+        ("armed", True, HostError("busy"), True),
+        ("observe", False, HostError("busy"), True),
+        ("observe", True, HostError("busy"), False),
+        ("observe", None, HostError("busy"), False),
+        ("observe", True, NotGivenBackError("update-grub fails"), True),
+    ],
+)
+def test_failed_give_back_is_postponed_or_blocks(
+    start, mode, once_pending, error, is_postponed
+) -> None:
+    rig = start(STEADY, *GIVE_BACK, mode=mode)
+    if once_pending is not None:
+        rig.runner.outlook = outlook_of(GOOD, GOOD, once_pending=once_pending)
+    rig.pin_errors = [error]
+    rig.runner.finish()
+    assert rig.stored.trial.pinned
+    assert rig.stored.todo == (() if is_postponed else GIVE_BACK)
+    assert set(rig.troubles) == {"boot loader" if is_postponed else "decision"}
+
+
+def postponed_give_back(start, mode):
+    rig = start(STEADY, *GIVE_BACK, mode=mode)
+    rig.pin_errors = [NotGivenBackError("update-grub fails")]
+    rig.runner.finish()
+    rig.later()
+    return rig
+
+
+def test_postponed_give_back_is_retried_by_a_snapshot(start) -> None:
+    assert postponed_give_back(start, "observe").starts_after(GIVE_BACK_AGAIN, "snapshot")
+
+
+def test_successful_give_back_ends_trouble_and_retries(start) -> None:
+    rig = postponed_give_back(start, "observe")
+    rig.runner.advance(seen(GOOD))
+    assert (rig.troubles, rig.later(GIVE_BACK_AGAIN)) == ({}, ["pin"])
+
+
+@pytest.mark.parametrize(
+    ("mode", "wanted", "stays"),
+    [("armed", GOOD, False), ("armed", BLIND, True), ("observe", GOOD, True)],
+)
+def test_give_back_trouble_ends_once_an_armed_host_knows_its_next_boot(
+    start, mode, wanted, stays
+) -> None:
+    rig = postponed_give_back(start, mode)
+    rig.pin_errors = [NotGivenBackError("update-grub fails")]
+    rig.runner.learn_next(outlook_of(GOOD, wanted))
+    assert ("boot loader" in rig.troubles) is stays
