@@ -1,5 +1,22 @@
-"""The parts of the daemon that start a trial or reboot."""
+"""The parts of the daemon that start a trial or reboot, and their rules."""
 
-MODULES: tuple[str, ...] = ()
-TESTS = ("tests/unit/daemon",)
-EQUIVALENT: dict[str, str] = {}
+MODULES = (
+    *(f"daemon.{name}" for name in ("judging", "performing", "reboots", "settings", "trial")),
+    *(f"core.trial.{name}" for name in ("execution", "judging", "mode")),
+)
+TESTS = (
+    *(
+        f"tests/unit/daemon/test_{name}.py"
+        for name in ("judging", "reboots", "runner_pins", "runner_snapshots", "settings")
+    ),
+    *(f"tests/unit/core/trial/test_{name}.py" for name in ("execution", "judging", "mode")),
+)
+EQUIVALENT = {
+    "daemon.judging.Judging.end: ctypes.CDLL(None).malloc_trim(0) -> pass": (
+        "it only returns freed memory to the kernel"
+    ),
+    "daemon.reboots.Reboots._is_called_off: return False -> pass": "None is false, too",
+    "daemon.trial.TrialRunner._keep_failed: without not error.place": (
+        "the trial ignores the free space of an event without a place"
+    ),
+}

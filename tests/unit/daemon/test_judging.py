@@ -200,25 +200,32 @@ def test_verification_of_an_earlier_daemon_does_not_end_a_trial(start) -> None:
 
 
 @pytest.mark.parametrize(
-    ("verdict", "answers", "is_running", "is_repeated"),
+    ("verdict", "answers", "is_repeated"),
     [
-        (WORSE, (False, True), False, True),
-        (WORSE, (False, True), True, False),
-        (SOUND, (False, True), False, False),
-        (WORSE, (True, True), False, False),
-        (WORSE, (False, False), False, False),
+        (WORSE, (False, True), True),
+        (SOUND, (False, True), False),
+        (WORSE, (True, True), False),
+        (WORSE, (False, False), False),
     ],
 )
 def test_unsound_boot_is_verified_again_when_the_api_server_is_back(
-    start, caplog, verdict, answers, is_running, is_repeated
+    start, caplog, verdict, answers, is_repeated
 ) -> None:
     rig = start(replace(STEADY, judged=verdict))
-    if is_running:
-        begin(rig)
     for answered in answers:
         rig.judging.follow_api_server(answered=answered)
     assert ("the API server answers again" in caplog.text) is is_repeated
     assert rig.later() == (["verify"] if is_repeated else [])
+
+
+def test_running_verification_is_not_repeated_when_the_api_server_is_back(start) -> None:
+    rig = start(replace(STEADY, judged=WORSE))
+    begin(rig)
+    for answered in (False, True):
+        rig.judging.follow_api_server(answered=answered)
+    rig.later()
+    end(rig, WORSE)
+    assert "verify" not in rig.later()
 
 
 def test_first_verification_waits_for_startup_while_that_delays_no_verdict(start) -> None:

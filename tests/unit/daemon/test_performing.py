@@ -1,7 +1,7 @@
 """Step, remember, perform: whatever happens between two effects, the end is the same."""
 
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import product
@@ -224,6 +224,12 @@ def name_of(case: Case) -> str:
 every_case = pytest.mark.parametrize("case", CASES, ids=name_of)
 
 
+def cases_where(applies: Callable[[Case], bool]) -> pytest.MarkDecorator:
+    chosen = [case for case in CASES if applies(case)]
+    assert chosen
+    return pytest.mark.parametrize("case", chosen, ids=name_of)
+
+
 def test_the_cases_hold_every_action() -> None:
     assert {type(action) for case in CASES for action in case.todo} == set(get_args(Action))
 
@@ -328,10 +334,8 @@ def test_a_hand_that_fails_leaves_the_rest_on_disk_and_finishing_completes_it(
     assert world.reboots == whole.reboots
 
 
-@every_case
+@cases_where(lambda case: Unpin in map(type, case.todo))
 def test_a_loader_that_cannot_be_given_back_holds_up_no_verdict(case: Case) -> None:
-    if Unpin not in map(type, case.todo):
-        return
     world = case.world()
     world.broken["pin"] = NotGivenBackError("update-grub fails")
     held = case.told(world)
@@ -352,10 +356,8 @@ def runs_or_ends_a_trial(case: Case) -> bool:
     return Reboot in kinds or (on_trial and kinds <= {ForgetOnce, Tell, Repair})
 
 
-@every_case
+@cases_where(lambda case: not runs_or_ends_a_trial(case))
 def test_what_cannot_be_remembered_is_not_done(case: Case) -> None:
-    if runs_or_ends_a_trial(case):
-        return
     world, before = case.world(), case.world()
     world.broken["save"] = StoreError("the disk is full")
     with pytest.raises(StoreError, match="full"):
@@ -363,10 +365,8 @@ def test_what_cannot_be_remembered_is_not_done(case: Case) -> None:
     assert (world.end(), world.effects, world.reboots) == (before.end(), 0, [])
 
 
-@every_case
+@cases_where(runs_or_ends_a_trial)
 def test_a_full_disk_holds_no_trial_up(case: Case) -> None:
-    if not runs_or_ends_a_trial(case):
-        return
     whole, world = case.world(), case.world()
     case.told(whole)
     world.broken = dict.fromkeys(("save", "tell"), StoreError("the disk is full"))

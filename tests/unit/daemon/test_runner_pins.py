@@ -163,6 +163,20 @@ def test_nothing_is_armed_until_it_can_be_stored(start) -> None:
     assert (rig.pinned, rig.troubles) == ([PIN_AND_TRY], {})
 
 
+def test_event_that_changes_nothing_needs_no_disk(start) -> None:
+    rig = start(STEADY)
+    rig.break_disk()
+    assert (rig.runner.advance(seen(GOOD)), rig.troubles) == (True, {})
+
+
+@pytest.mark.parametrize(("todo", "runs"), [(ARMING, 0), ((ForgetOnce(),), 1)])
+def test_broken_disk_stops_a_stored_one_shot_but_not_its_deletion(start, todo, runs) -> None:
+    rig = start(WAITING, *todo)
+    rig.break_disk()
+    rig.runner.finish()
+    assert len(rig.pinned) == runs
+
+
 # --- the vault
 
 

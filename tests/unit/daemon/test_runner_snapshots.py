@@ -127,6 +127,13 @@ def test_change_is_armed(start) -> None:
     assert rig.later(MAX_UNKNOWN_SECONDS) == ["pin"]
 
 
+def test_snapshot_retries_an_unfinished_decision_once(start) -> None:
+    rig = start(STEADY, ForgetOnce())
+    rig.pin_errors = [HostError("grubenv is read-only")] * 2
+    rig.runner.learn_next(outlook_of(GOOD, NEW))
+    assert (rig.pinned, rig.trial) == (["ForgetOnce"], STEADY)
+
+
 def test_nothing_is_armed_before_this_boot_is_stored(start) -> None:
     rig = start(of_last_boot(STEADY))
     rig.runner.learn_next(outlook_of(GOOD, NEW))
