@@ -20,6 +20,7 @@ from trialboot.loaders.entries import (
     listed,
 )
 from trialboot.loaders.errors import known
+from trialboot.loaders.fips import against_running_kernel
 from trialboot.loaders.menu_files import read_menu
 from trialboot.loaders.safety_facts import read_safety_facts
 
@@ -63,6 +64,8 @@ class Loader(ABC):
     def protection(self, menu: Menu) -> Protection:
         """Return what this host can survive with this loader and its menu."""
         carrier, against = self._one_shot()
+        if not menu.known_good:  # a kept kernel has an HMAC file of its own
+            against += against_running_kernel(self.host)
         facts = read_safety_facts(self.host, menu, carrier=carrier, against_once=against)
         return protection(facts, self._notes(menu, carrier))
 

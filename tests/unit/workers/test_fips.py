@@ -14,6 +14,8 @@ from tests.unit.loaders.machines import Machine, fedora, systemd_boot
 from trialboot.core.errors import LoaderError, VaultError
 from trialboot.core.file_tree import tree_identity
 from trialboot.core.trial.actions import Repair
+from trialboot.features.doctor.examination import examine
+from trialboot.features.doctor.rules.diagnosis import against_arming, diagnose
 from trialboot.host.hashes import MODULE_ENDINGS, read_tree
 from trialboot.workers import pin
 from trialboot.writers.vault import boot_sets, parts
@@ -21,6 +23,7 @@ from trialboot.writers.vault import boot_sets, parts
 BESIDE = f"/boot/.vmlinuz-{FEDORA_OLD}.hmac"
 MODULES = f"/lib/modules/{FEDORA_OLD}"
 IN_TREE = f"{MODULES}/.vmlinuz.hmac"
+CHECKER = "/usr/bin/sha512hmac"
 
 
 def digest(file: Path) -> str:
@@ -64,6 +67,44 @@ def initrd_accepts(machine: Machine) -> bool:
 
 def repair(machine: Machine) -> None:
     pin.perform(machine.host, machine.loader, Repair(machine.boot_set), {})
+
+
+def fips_refusals(machine: Machine, words: str = "fips=1") -> list[str]:
+    """Return the reasons about FIPS for which `arm` refuses in a boot with these arguments."""
+    line = f"BOOT_IMAGE=(hd0,gpt2)/vmlinuz-{FEDORA_OLD} ro panic=10 {words}\n"
+    write(machine.host.root, "/proc/cmdline", line)
+    return [why for why in against_arming(diagnose(examine(machine.host))) if "FIPS" in why]
+
+
+@pytest.mark.parametrize("file", [BESIDE, IN_TREE, CHECKER])
+def test_arming_is_refused_until_the_hmac_is_intact(machine: Machine, file: str) -> None:
+    write(machine.host.root, file, "")
+    assert fips_refusals(machine, "fips=0") == []
+    (why,) = fips_refusals(machine)
+    assert f"no intact .vmlinuz-{FEDORA_OLD}.hmac; install that kernel's package again" in why
+    with_fips(machine, IN_TREE)
+    assert fips_refusals(machine) == []
+
+
+def test_missing_hmac_is_no_obstacle_if_the_initrd_does_not_check(machine: Machine) -> None:
+    assert fips_refusals(machine) == []
+    write(machine.host.root, CHECKER, "")
+    assert fips_refusals(machine, "fips=1 rd.fips.skipkernel") == []
+    machine.host.path("/usr/bin/dracut").unlink()
+    assert fips_refusals(machine) == []
+
+
+def test_broken_hmac_is_no_obstacle_once_the_kernel_is_kept(machine: Machine) -> None:
+    with_fips(machine, BESIDE).pin()
+    write(machine.host.root, BESIDE, "")
+    assert fips_refusals(machine) == []
+
+
+def test_boot_set_without_its_needed_hmac_is_not_kept(machine: Machine) -> None:
+    write(machine.host.root, CHECKER, "")
+    with pytest.raises(VaultError, match="would halt in FIPS mode"):
+        with_fips(machine).pin()
+    assert boot_sets.kept(machine.host) == ()
 
 
 @pytest.mark.parametrize("file", [BESIDE, IN_TREE])
