@@ -89,6 +89,10 @@ put 644 %{_unitdir}/trialboot-.service.d systemd/trialboot-.service.d/*.conf
 mkdir -p %{buildroot}%{_unitdir}-preset
 printf 'enable %%s\n' %{services} >%{buildroot}%{_unitdir}-preset/85-trialboot.preset
 put 644 %{_tmpfilesdir} systemd/tmpfiles.d/trialboot.conf
+cat >>%{buildroot}%{_tmpfilesdir}/trialboot.conf <<END
+# The daemon copies its login message to this file: under SELinux sshd may not read /run/trialboot.
+f /run/motd.d/trialboot 0644 root root -
+END
 put 644 /usr/share/dbus-1/system.d packaging/dbus/org.trialboot1.conf
 put 644 /usr/share/bash-completion/completions packaging/completion/bash/trialboot
 put 644 /usr/share/fish/vendor_completions.d packaging/completion/fish/trialboot.fish
@@ -110,8 +114,6 @@ put 755 %{_sysconfdir}/grub.d packaging/grub/09_trialboot
 put 644 %{_sysconfdir}/default/grub.d packaging/grub/trialboot.cfg
 put 644 %{ours}/dnf packaging/dnf/trialboot.py
 put 644 %{_sysconfdir}/dnf/libdnf5-plugins/actions.d packaging/dnf/trialboot.actions
-mkdir -p %{buildroot}%{_sysconfdir}/motd.d
-ln -s /run/trialboot/motd %{buildroot}%{_sysconfdir}/motd.d/trialboot
 put 755 /usr/lib/systemd/system-shutdown packaging/kexec/trialboot-kexec
 put 755 /usr/lib/kernel/install.d packaging/kernel-install/*.install
 
@@ -134,7 +136,6 @@ put 755 /usr/lib/kernel/install.d packaging/kernel-install/*.install
 /usr/share/fish/vendor_completions.d/trialboot.fish
 /usr/share/trialboot
 /usr/share/zsh/site-functions/_trialboot
-%{_sysconfdir}/motd.d/trialboot
 %dir %{_sysconfdir}/trialboot
 %dir %{_sysconfdir}/trialboot/checks.d
 %dir %{_sysconfdir}/trialboot/checks.d/required.d
@@ -256,6 +257,7 @@ elif ! timeout 600 %{interpreter} -I -B -m trialboot.workers.uninstall; then
     echo "trialboot: GRUB with boot entries, and systemd-boot: remove the file" >&2
     echo "trialboot: trialboot-known-good.conf from loader/entries." >&2
 fi
+rm -f /run/motd.d/trialboot || :
 %{ours}/selinux-labels remove || :
 %{ours}/set-up-python --remove || :
 exit 0

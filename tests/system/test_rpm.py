@@ -84,7 +84,6 @@ def test_our_package_is_whole_and_enables_its_units_under_disable_all(host: RpmH
     assert host.run("trialboot", "--version").startswith("trialboot 0.")
     assert units(host) == {"enabled": STARTED_BY_BOOT, "static": STARTED_BY_OTHERS}
     assert (host.place / SPOOL).stat().st_mode & 0o777 == 0o700
-    assert (host.place / "etc/motd.d/trialboot").readlink() == Path("/run/trialboot/motd")
 
 
 def test_our_package_goes_without_a_trace_but_its_state(host: RpmHost) -> None:

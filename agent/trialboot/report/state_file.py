@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Any, Final
 
 from trialboot.core.errors import HostError
@@ -22,6 +23,8 @@ from trialboot.report.notice import notice_lines
 
 FORMAT: Final = 1
 MESSAGE_OF_THE_DAY: Final = f"{RUN}/motd"
+_MESSAGE_FOR_PAM: Final = "/run/motd.d/trialboot"
+"""A copy that SELinux lets sshd read. Only the rpm creates it: other hosts would show it twice."""
 NOTICE: Final = f"{RUN}/notice"
 """packaging/dpkg/package-notice prints this file at the end of a package run."""
 
@@ -77,7 +80,11 @@ def write_state(host: Host, state: Mapping[str, Any]) -> None:
     target = host.path(STATE_FILE)
     target.parent.mkdir(parents=True, exist_ok=True)
     write_durably(target, f"{as_json(state, indent=1)}\n".encode(), mode=0o644)
-    _write_lines(host, MESSAGE_OF_THE_DAY, notice_lines(state))
+    lines = notice_lines(state)
+    _write_lines(host, MESSAGE_OF_THE_DAY, lines)
+    with suppress(OSError):  # the folder is not ours, and the state must not depend on it
+        if host.exists(_MESSAGE_FOR_PAM):
+            _write_lines(host, _MESSAGE_FOR_PAM, lines)
 
 
 def write_notice(host: Host, state: Mapping[str, Any]) -> None:

@@ -1,4 +1,4 @@
-"""The state file when nobody writes it any more."""
+"""The age of the state file, and the copy of the login message."""
 
 from collections.abc import Sequence
 from datetime import datetime, timedelta, timezone
@@ -7,12 +7,14 @@ from pathlib import Path
 import pytest
 
 from tests.fakes.folder import folder_host, write
+from tests.unit.released import samples
 from trialboot.host.door import Host
 from trialboot.report.daemon_down import why_away
-from trialboot.report.state_file import age_lines
+from trialboot.report.state_file import MESSAGE_OF_THE_DAY, age_lines, write_state
 
 WRITTEN = datetime(2026, 12, 1, 12, 0, tzinfo=timezone.utc)
 STATE = {"at": "2026-12-01T12:00:00Z", "boot": ""}
+COPY = "/run/motd.d/trialboot"
 
 
 def host_after(root: Path, age: timedelta) -> Host:
@@ -72,3 +74,27 @@ def test_what_a_daemon_knew_in_the_last_boot_is_called_that(tmp_path: Path) -> N
     ]
     assert age_lines(host, {**STATE, "boot": "boot-2"}) == []
     assert age_lines(host, {**STATE, "boot": ""}) == []
+
+
+def test_login_message_is_copied_to_the_file_that_the_rpm_creates(tmp_path: Path) -> None:
+    host, copy = folder_host(tmp_path), write(tmp_path, COPY, "stale\n")
+    messages = set()
+    for state in samples.states():
+        write_state(host, state)
+        assert copy.read_text() == host.read_text(MESSAGE_OF_THE_DAY)
+        messages.add(copy.read_text())
+    assert len(messages) > 1
+
+
+def test_login_message_is_not_copied_on_other_hosts(tmp_path: Path) -> None:
+    host = folder_host(tmp_path)
+    host.path(COPY).parent.mkdir(parents=True)
+    write_state(host, next(iter(samples.states())))
+    assert not host.exists(COPY)
+
+
+def test_state_is_written_although_the_copy_fails(tmp_path: Path) -> None:
+    host = folder_host(tmp_path)
+    host.path(COPY).mkdir(parents=True)
+    write_state(host, next(iter(samples.states())))
+    assert host.exists(MESSAGE_OF_THE_DAY)
