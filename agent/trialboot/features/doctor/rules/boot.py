@@ -331,5 +331,5 @@ def rpm_host(host: Examined) -> DoctorRow | None:
     is_bls = isinstance(host.menu, Menu) and host.menu.loader == GRUB_BLS
     if not (host.rpm or is_bls):
         return None
-    text = "written from documentation and source, and tried on fixtures only"
+    text = "tried on fixtures and on Debian with dnf, never on Fedora, RHEL or Amazon Linux"
     return note(text, "try one trial that may fail on a host that you can reach by its console")
