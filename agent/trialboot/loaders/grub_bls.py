@@ -166,7 +166,7 @@ class GrubBls(Loader):
     def _boot_for_grub(self) -> str:
         """Return GRUB's path of /boot, from another entry: empty, /boot, or a subvolume's path."""
         for entry in self.state().entries:
-            path = str(host_path(self.host, entry.kernel) if entry.kernel else "")
+            path = str(host_path(self.host, entry.kernel))
             below = path.removeprefix("/boot") if path.startswith("/boot/") else ""
             if entry.id != KNOWN_GOOD and below and entry.kernel.endswith(below):
                 return entry.kernel.removesuffix(below)

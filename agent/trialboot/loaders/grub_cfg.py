@@ -84,8 +84,7 @@ class Draft:
         draft.replace(final)
         sync_folder(final.parent)
         checkpoint_journal(self.host, final.parent)
-        if self.host.exists(BOOT_SETS):
-            checkpoint_journal(self.host, self.host.path(BOOT_SETS))
+        checkpoint_journal(self.host, self.host.path(BOOT_SETS))
         return True
 
 

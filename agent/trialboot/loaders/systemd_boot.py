@@ -107,7 +107,7 @@ class SystemdBoot(Loader):
         self.state()
         before = known(read_before(self.host))
         if self._value(_DEFAULT).lower() == OURS:
-            if before.last and not self._value(_LAST):
+            if not self._value(_LAST):
                 set_variable(self.host, _LAST, before.last)
             set_variable(self.host, _DEFAULT, before.default)
         if self._value(_PREFERRED).lower() == OURS:
