@@ -1,0 +1,171 @@
+"""What BootNext reports and writes after the firmware or another program has interfered."""
+
+import shutil
+
+import pytest
+
+from tests.unit.loaders.boot_next_host import FOLDER, OURS, SECOND, grub_takes, mirrored
+from tests.unit.loaders.disk import Disk, make_unreadable
+from tests.unit.loaders.efi_host import MOUNTS, boot_next_node, uefi_node
+from tests.unit.loaders.host_folder import OLD
+from trialboot.core.errors import LoaderError
+from trialboot.core.loaders.efi import LoadOption, format_number, format_option, format_order
+from trialboot.core.loaders.menu import NOT_STARTED
+from trialboot.loaders.one_shots.boot_next import BootNext
+
+ON_ANOTHER_DISK = LoadOption(description=OURS.description, partition=SECOND, file=OURS.file)
+
+
+def armed(make, root):
+    node, firmware = make(root)
+    carrier = BootNext(node.host, "/boot/efi")
+    carrier.set(OLD)
+    return node, firmware, carrier
+
+
+def our_name(firmware):
+    (name,) = (name for name, option in firmware.entries().items() if option == OURS)
+    return name
+
+
+def test_description_names_the_disks_of_a_mirrored_esp(tmp_path):
+    carrier = BootNext(mirrored(tmp_path)[0].host, "/boot/efi")
+    assert carrier.description.endswith("reads from /dev/sda1 or /dev/sdb1")
+
+
+def test_unreadable_variable_is_the_reason_against_it(tmp_path):
+    node, firmware = uefi_node(tmp_path)
+    make_unreadable(firmware.file("BootOrder"))
+    assert BootNext(node.host, "/boot/efi").against() == ("UEFI's BootNext: Is a directory",)
+
+
+def test_unknown_mounts_are_a_reason_against_it(tmp_path):
+    carrier = BootNext(uefi_node(tmp_path)[0].host, "/boot/efi")
+    (tmp_path / "proc/self/mountinfo").unlink()
+    assert carrier.against() == ("no ESP is mounted on /boot/efi",)
+
+
+@pytest.mark.parametrize(
+    ("value", "named"),
+    [
+        (format_number(1), "«Windows Boot Manager» .Boot0001."),
+        (format_number(9), "starts Boot0009 next"),
+        (b"odd", "something that is not understood"),
+    ],
+)
+def test_foreign_boot_next_is_neither_replaced_nor_deleted(tmp_path, value, named):
+    node, firmware = uefi_node(tmp_path)
+    firmware.put("BootNext", value)
+    carrier = BootNext(node.host, "/boot/efi")
+    with pytest.raises(LoaderError, match=named):
+        carrier.set(OLD)
+    carrier.remove()
+    assert firmware.get("BootNext") == value
+
+
+def test_setting_again_takes_our_entry_out_of_the_boot_order(tmp_path):
+    _, firmware, carrier = armed(uefi_node, tmp_path)
+    firmware.put("BootOrder", format_order([int(our_name(firmware)[4:], 16), 0]))
+    carrier.set(OLD)
+    assert firmware.order() == (0,)
+
+
+@pytest.mark.parametrize("order", [b"odd", None])
+def test_damaged_or_missing_boot_order_is_left_alone(tmp_path, order):
+    _, firmware, carrier = armed(uefi_node, tmp_path)
+    firmware.file("BootOrder").unlink()
+    if order:
+        firmware.put("BootOrder", order)
+    carrier.forget()
+    assert (firmware.get("BootNext"), firmware.get("BootOrder")) == (None, order)
+
+
+def test_current_copy_of_grub_is_not_written_again(tmp_path, monkeypatch):
+    disk = Disk(monkeypatch)
+    _, _, carrier = armed(uefi_node, tmp_path)
+    disk.synced_files.clear()
+    carrier.set(OLD)
+    assert disk.synced_files == {(tmp_path / FOLDER / "trial.env").stat().st_ino}
+
+
+def test_only_outdated_programs_are_deleted_from_the_copy(tmp_path):
+    node, _, carrier = armed(uefi_node, tmp_path)
+    program, other = (node.write(f"{FOLDER}/{name}", "") for name in ("old.efi", "notes"))
+    carrier.set(OLD)
+    assert (program.exists(), other.exists()) == (False, True)
+
+
+def delete_copies(node, _carrier):
+    for copy in (node.root / FOLDER).glob("*.efi"):
+        copy.unlink()
+
+
+def forget_source(node, carrier):
+    shutil.copytree(node.root / "boot/efi/EFI/debian", node.root / "boot/efi", dirs_exist_ok=True)
+    carrier.write({"trialboot_once": OLD})
+
+
+@pytest.mark.parametrize(
+    "harm",
+    [
+        delete_copies,
+        forget_source,
+        lambda node, _: (node.root / "boot/efi/EFI/debian/grubx64.efi").unlink(),
+        lambda node, _: node.write("/boot/efi/EFI/debian/grubx64.efi", "grubx64 2"),
+    ],
+)
+def test_one_shot_does_not_count_unless_the_copy_equals_its_source(tmp_path, harm):
+    node, _, carrier = armed(uefi_node, tmp_path)
+    harm(node, carrier)
+    assert carrier.pending() == ""
+
+
+@pytest.mark.parametrize(("make", "pending"), [(uefi_node, OLD), (boot_next_node, "")])
+def test_partition_of_our_entry_matters_only_with_twin_esps(tmp_path, make, pending):
+    _, firmware, carrier = armed(make, tmp_path)
+    firmware.put(our_name(firmware), format_option(ON_ANOTHER_DISK))
+    assert carrier.pending() == pending
+
+
+def test_one_shot_counts_if_it_is_unknown_which_twin_is_mounted(tmp_path):
+    node, _, carrier = armed(boot_next_node, tmp_path)
+    node.write("/run/udev/data/b8:1", "E:ID_FS_UUID=7B07-0071\n")
+    assert carrier.pending() == OLD
+
+
+def test_uncleared_block_without_boot_next_is_a_loss(tmp_path):
+    _, firmware, carrier = armed(uefi_node, tmp_path)
+    assert not carrier.has_lost()
+    firmware.start()
+    assert carrier.has_lost()
+    assert carrier.why_hidden() == NOT_STARTED
+
+
+def test_unreadable_boot_next_is_no_loss(tmp_path):
+    node, firmware, carrier = armed(uefi_node, tmp_path)
+    make_unreadable(firmware.file("BootNext"))
+    assert carrier.has_lost() is False
+    node.write("/proc/self/mountinfo", MOUNTS.replace("/boot/efi", "/mnt"))
+    assert "not mounted" in carrier.why_hidden()
+
+
+def test_cleared_block_on_a_single_esp_proves_the_start_without_our_entry(tmp_path):
+    node, firmware, carrier = armed(uefi_node, tmp_path)
+    firmware.start()
+    grub_takes(node)
+    firmware.file(our_name(firmware)).unlink()
+    assert carrier.why_perhaps_lost() == ""
+
+
+def test_on_a_mirrored_esp_only_a_missing_entry_is_a_loss(tmp_path):
+    _, firmware, carrier = armed(mirrored, tmp_path)
+    firmware.start()
+    assert (carrier.has_lost(), carrier.why_hidden()) == (False, "")
+    entry = firmware.file(our_name(firmware))
+    aside = entry.rename(tmp_path / "aside")
+    assert carrier.has_lost()
+    assert "has lost the entry" in carrier.why_perhaps_lost()
+    (tmp_path / FOLDER / "trial.env").unlink()
+    assert not carrier.has_lost()
+    aside.rename(entry)
+    assert carrier.why_perhaps_lost() == ""

@@ -1,0 +1,239 @@
+"""A write of a loader survives a power cut, is visible to GRUB, and is read back."""
+
+import fcntl
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.loaders.disk import Disk, lose_writes
+from tests.unit.loaders.efi_host import uefi_node
+from tests.unit.loaders.host_folder import OLD, install, kept, make_node, pinned
+from tests.unit.loaders.machines import MAKERS, fedora, systemd_boot
+from tests.unit.loaders.own_block_host import PLAIN, on_raid, raid_node
+from trialboot.core.errors import HostError, LoaderError
+from trialboot.loaders.entries import replaced_file
+from trialboot.loaders.grub import Grub
+from trialboot.loaders.known_good_file import remove_file, write_for_hook
+from trialboot.loaders.one_shots.boot_next import BootNext
+from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
+from trialboot.loaders.one_shots.kexec import Kexec
+from trialboot.loaders.one_shots.own_block import OwnBlock
+
+OURS = {"saved_entry": "trialboot-known-good"}
+
+
+@pytest.fixture
+def disk(monkeypatch):
+    return Disk(monkeypatch)
+
+
+def test_grubenv_is_checkpointed_after_each_change(tmp_path, disk):
+    block, folder = EnvironmentBlock(make_node(tmp_path).host), tmp_path / "boot/grub"
+    for change in (lambda: block.write(OURS), lambda: block.set(OLD), block.forget):
+        change()
+        assert disk.is_synced(folder)
+        assert disk.is_checkpointed(folder)
+    block.give_back()
+    assert not (folder / "grubenv").exists()
+    assert disk.is_synced(folder)
+    assert disk.is_checkpointed(folder)
+
+
+def test_unchanged_grubenv_is_not_rewritten(tmp_path, disk):
+    block = EnvironmentBlock(make_node(tmp_path).host)
+    block.write({})
+    assert not (tmp_path / "boot/grub/grubenv").exists()
+    block.write({"saved_entry": "1", "next_entry": ""})
+    disk.syncs = 0
+    block.write(block.values())
+    block.forget()
+    block.give_back()
+    assert disk.syncs == 0
+
+
+def test_new_menu_is_synced_and_checkpointed(tmp_path, disk):
+    node, folder = make_node(tmp_path), tmp_path / "boot/grub"
+    (folder / "grub.cfg").chmod(0o400)
+    grub = install(node)
+    disk.synced_files.clear()
+    grub.refresh()
+    assert (folder / "grub.cfg").stat().st_ino in disk.synced_files
+    assert (folder / "grub.cfg").stat().st_mode & 0o777 == 0o400
+    assert disk.is_synced(folder)
+    assert disk.is_checkpointed(folder)
+    assert disk.is_checkpointed(tmp_path / "boot/trialboot")
+
+
+def test_boot_entry_is_checkpointed_when_written_and_removed(tmp_path, disk):
+    machine = fedora(tmp_path)
+    loader = machine.install()
+    assert disk.is_checkpointed(machine.entry.parent)
+    assert disk.was_checkpointed(tmp_path / "boot/trialboot")
+    loader.remove()
+    assert disk.is_checkpointed(machine.entry.parent)
+
+
+def test_own_block_is_checkpointed_and_removed_durably(tmp_path, disk):
+    node = raid_node(tmp_path)
+    block, folder = OwnBlock(node.host, PLAIN), tmp_path / "boot/plain/trialboot"
+    block.set(OLD)
+    assert disk.is_checkpointed(folder)
+    other = node.write(f"{PLAIN}/trialboot/other", "")
+    block.remove()
+    assert disk.is_synced(folder)
+    other.unlink()
+    for _ in range(2):
+        block.remove()
+        assert not folder.exists()
+
+
+def test_block_of_boot_next_is_deleted_durably(tmp_path, disk):
+    carrier = BootNext(uefi_node(tmp_path)[0].host, "/boot/efi")
+    carrier.set(OLD)
+    carrier.forget()
+    assert not carrier.has_block()
+    assert disk.is_synced(tmp_path / "boot/efi/EFI/trialboot")
+
+
+def test_new_entry_file_is_deleted_durably_after_an_error(tmp_path, disk):
+    with pytest.raises(LoaderError, match="left unchanged"), replaced_file(tmp_path / "a", b"x"):
+        raise LoaderError("refused")
+    assert list(tmp_path.iterdir()) == []
+    assert disk.is_synced(tmp_path)
+
+
+def test_unchanged_entry_file_is_neither_written_nor_restored(tmp_path, disk):
+    (tmp_path / "a").write_bytes(b"x")
+    with pytest.raises(LoaderError, match="left unchanged"), replaced_file(tmp_path / "a", b"x"):
+        raise LoaderError("refused")
+    assert disk.syncs == 0
+
+
+def test_file_for_the_hook_is_rewritten_only_for_another_boot_set(tmp_path, disk):
+    node, file = make_node(tmp_path), tmp_path / "boot/trialboot/known-good.sh"
+    for boot_set in (node.boot_set(), node.boot_set("6.12.117-amd64")):
+        write_for_hook(node.host, boot_set)
+        assert boot_set.fingerprint in file.read_text()
+        disk.syncs = 0
+        write_for_hook(node.host, boot_set)
+        assert disk.syncs == 0
+    remove_file(node.host)
+    assert not file.parent.exists()
+
+
+@pytest.mark.parametrize("make", MAKERS)
+def test_file_for_the_hook_exists_as_long_as_our_entry(tmp_path, make):
+    machine, file = make(tmp_path), tmp_path / "boot/trialboot/known-good.sh"
+    loader = machine.install()
+    assert machine.boot_set.fingerprint in file.read_text()
+    loader.remove()
+    assert not file.exists()
+
+
+# --- reading back -------------------------------------------------------------------------------
+
+
+def test_lost_write_of_grubenv_is_an_error(tmp_path, monkeypatch):
+    block = EnvironmentBlock(make_node(tmp_path).host)
+    block.write({"saved_entry": "1"})
+    lose_writes(monkeypatch, "grubenv")
+    with pytest.raises(LoaderError, match="does not hold what was written"):
+        block.set(OLD)
+
+
+def test_lost_write_of_the_block_of_boot_next_is_an_error(tmp_path, monkeypatch):
+    lose_writes(monkeypatch, "trial.env")
+    with pytest.raises(LoaderError, match="BootNext does not hold what was written"):
+        BootNext(uefi_node(tmp_path)[0].host, "/boot/efi").set(OLD)
+
+
+def test_one_shot_that_survives_its_deletion_is_an_error(tmp_path, monkeypatch):
+    _, grub = on_raid(tmp_path)
+    grub.boot_once(OLD)
+    lose_writes(monkeypatch, "trial.env")
+    with pytest.raises(LoaderError, match="is still set to boot once"):
+        grub.forget_once()
+
+
+def test_kexec_one_shot_that_survives_its_use_is_an_error(tmp_path, monkeypatch):
+    kexec = Kexec(make_node(tmp_path).host)
+    kexec.write({"trialboot_once": OLD})
+    lose_writes(monkeypatch, "trial.env")
+    with pytest.raises(LoaderError, match="still has the one-shot"):
+        kexec.consume("token")
+
+
+@pytest.mark.parametrize("make", [fedora, systemd_boot])
+def test_lost_write_of_our_entry_is_an_error(tmp_path, monkeypatch, make):
+    machine = make(tmp_path)
+    files = machine.kept()
+    with monkeypatch.context() as patch:
+        lose_writes(patch, machine.entry.name)
+        with pytest.raises(LoaderError, match="the menu has no known-good entry"):
+            machine.loader.install(files)
+    machine.loader.install(files)
+    lose_writes(monkeypatch, machine.entry.name)
+    with pytest.raises(LoaderError, match=f"the menu has {machine.boot_set.fingerprint}, not"):
+        machine.loader.install(replace(files, boot_set=replace(files.boot_set, modules="new")))
+
+
+@pytest.mark.parametrize("make", [fedora, systemd_boot])
+def test_entry_is_withdrawn_if_its_kernel_vanishes_meanwhile(tmp_path, disk, make):
+    machine = make(tmp_path)
+    files = machine.kept()
+    disk.after_sync = lambda: machine.host.path(files.kernel).unlink(missing_ok=True)
+    with pytest.raises(LoaderError, match="left unchanged"):
+        machine.loader.install(files)
+    assert not machine.entry.exists()
+
+
+# --- drafts of grub.cfg -------------------------------------------------------------------------
+
+
+def test_draft_is_locked_while_it_is_generated(tmp_path):
+    node, is_locked = make_node(tmp_path), []
+
+    def try_lock(text, _words):
+        with (tmp_path / "run/trialboot/grub.cfg.lock").open() as lock:
+            try:
+                fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
+            except BlockingIOError:
+                is_locked.append(True)
+        return text
+
+    node.mkconfig.change = try_lock
+    Grub(node.host).refresh()
+    assert is_locked == [True]
+
+
+def test_failed_mkconfig_leaves_no_temporary_file(tmp_path):
+    node = make_node(tmp_path)
+
+    def fail(_text, _words):
+        node.write("/boot/grub/grub.cfg.trialboot.new", "half")
+        raise HostError("killed")
+
+    node.mkconfig.change = fail
+    with pytest.raises(LoaderError, match="killed"):
+        Grub(node.host).install(kept(node))
+    assert [path.name for path in (tmp_path / "boot/grub").iterdir()] == ["grub.cfg"]
+
+
+def test_remove_deletes_what_a_power_cut_has_left(tmp_path):
+    node = make_node(tmp_path)
+    drafts = ("grub.cfg.trialboot", ".grubenv.draft")
+    ours = ("carriers.lost", "own-menu.lost", "own-menu.sha256", "grubenv-before.json")
+    for path in (*(f"grub/{name}" for name in drafts), *(f"trialboot/{name}" for name in ours)):
+        node.write(f"/boot/{path}", "x")
+    Grub(node.host).remove()
+    assert [path.name for path in (tmp_path / "boot/grub").iterdir()] == ["grub.cfg"]
+    assert not (tmp_path / "boot/trialboot").exists()
+
+
+def test_grubenv_keeps_its_mode(tmp_path):
+    node, file = make_node(tmp_path), tmp_path / "boot/grub/grubenv"
+    grub = pinned(node)
+    assert file.stat().st_mode & 0o777 == 0o644
+    file.chmod(0o600)
+    grub.boot_once(OLD)
+    assert file.stat().st_mode & 0o777 == 0o600
