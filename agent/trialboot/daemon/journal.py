@@ -4,10 +4,9 @@ One event is one record with all its fields, and no record is ever read back as 
 log shippers find records by MESSAGE_ID (journalctl MESSAGE_ID=...): docs/operations/metrics.md.
 """
 
-import ctypes
 import logging
 import sys
-from functools import cache
+from contextlib import suppress
 from typing import Final
 
 from trialboot.core.packages.transaction import Transaction, describe
@@ -81,15 +80,8 @@ def _write(level: int, text: str, **fields: str) -> None:
 
 
 def notify_supervisor(message: str) -> None:
-    """Send one line of sd_notify(3); without a supervisor nothing happens."""
-    if library := _systemd():
-        library.sd_notify(0, one_line(message).encode())
+    """Send one line of sd_notify(3). Without systemd, or if it fails, nothing happens."""
+    with suppress(ImportError, OSError):
+        from systemd.daemon import notify  # noqa: PLC0415  absent on a developer's host
 
-
-@cache
-def _systemd() -> ctypes.CDLL | None:
-    """Load libsystemd directly: systemd-python's wrapper would also import `socket`."""
-    try:
-        return ctypes.CDLL("libsystemd.so.0")
-    except OSError:  # a developer's host without systemd
-        return None
+        notify(one_line(message))

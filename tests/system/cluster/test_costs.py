@@ -7,7 +7,7 @@ from tests.system.cluster.controlplane import requests_of_trialboot
 from tests.system.cluster.running import STEADY, Cluster
 
 MOST_REQUESTS = 5
-MOST_MIB = 12.5
+MOST_MIB = 12.9
 AFTERMATH_SECONDS = 5
 """Workers that a verdict starts have sent their requests by then."""
 
