@@ -1,4 +1,4 @@
-"""Finds running processes by name with psutil, and how long each has run."""
+"""Lists the running processes with psutil, finds them by name, and reads how long each has run."""
 
 import os
 from collections.abc import Callable, Collection, Iterator
@@ -25,6 +25,19 @@ class Running:
     """Seconds since its start; a change of the clock has no effect."""
 
 
+def list_pids(host: Host) -> list[int]:
+    """Return the ids of all processes, sorted, including zombies. Raises `HostError`."""
+    import psutil  # noqa: PLC0415  3 MiB: only if it is needed
+
+    with _psutil_procfs(str(host.path("/proc"))):
+        try:
+            return psutil.pids()
+        except IndexError:  # psutil expects at least one
+            return []
+        except OSError as error:
+            raise HostError(f"/proc: {error.strerror}") from error
+
+
 def running(host: Host, names: Collection[str]) -> tuple[Running, ...]:
     """Return the processes with these names, without zombies. Raises `HostError`.
 
@@ -39,27 +52,23 @@ def named(host: Host, names: Collection[str]) -> dict[int, str]:
     """Return the processes with these names, by pid, including zombies. Raises `HostError`."""
     wanted = {short(name) for name in names}
     proc = host.path("/proc")
-    try:
-        pids = sorted(int(place.name) for place in proc.iterdir() if place.name.isdecimal())
-    except OSError as error:
-        raise HostError(f"/proc: {error.strerror}") from error
-    found = {pid: _name(f"{proc}/{pid}/comm") for pid in pids}
+    found = {pid: _name(f"{proc}/{pid}/comm") for pid in list_pids(host)}
     return {pid: name for pid, name in found.items() if name in wanted}
 
 
 def matching(host: Host, is_wanted: Callable[[int], bool]) -> tuple[Running, ...]:
     """Return the processes whose pid is wanted, without zombies. Raises `HostError`."""
-    import psutil  # noqa: PLC0415  3 MiB: only if it is needed
+    import psutil  # noqa: PLC0415  see above
 
     proc = str(host.path("/proc"))
+    if not (listed := list_pids(host)):
+        raise HostError("/proc shows no processes")
     with _psutil_procfs(proc):
         try:
-            pids = [pid for pid in psutil.pids() if is_wanted(pid)]
+            pids = [pid for pid in listed if is_wanted(pid)]
             booted = psutil.boot_time()
-        except (psutil.Error, OSError) as error:
+        except (psutil.Error, OSError, RuntimeError) as error:  # RuntimeError: no boot time
             raise HostError(f"/proc: {error}") from error
-        except (IndexError, RuntimeError) as error:  # no process at all, or no boot time
-            raise HostError("/proc shows no processes") from error
         now = booted + host.uptime()  # psutil adds the same boot time: clock errors cancel
         ages = [(pid, _name(f"{proc}/{pid}/comm"), _age(pid, now)) for pid in pids]
     return tuple(Running(pid=p, name=n, age=age) for p, n, age in ages if age is not None)

@@ -7,7 +7,7 @@ import pytest
 
 from tests.unit.readers.cni.nodes import Node
 from trialboot.core.errors import HostError
-from trialboot.host.processes import Running, running
+from trialboot.host.processes import Running, list_pids, named, running
 
 GROUP = "0::/\n"
 
@@ -69,6 +69,21 @@ def test_a_folder_without_processes_is_said(node: Node) -> None:
     (node.root / "proc/1").rename(node.root / "proc/self")
     with pytest.raises(HostError, match="/proc shows no processes"):
         running(node.host, ("systemd",))
+
+
+def test_pids_are_listed_in_ascending_order(node: Node) -> None:
+    node.process(10, "bird", GROUP)
+    node.process(9, "dpkg", GROUP)
+    assert list_pids(node.host) == [1, 9, 10]
+    assert named(node.host, ("dpkg",)) == {9: "dpkg"}
+
+
+def test_empty_proc_has_no_pids_and_missing_proc_is_an_error(node: Node) -> None:
+    (node.root / "proc/1").rename(node.root / "proc/self")
+    assert list_pids(node.host) == []
+    (node.root / "proc").rename(node.root / "elsewhere")
+    with pytest.raises(HostError, match="/proc: No such file or directory"):
+        list_pids(node.host)
 
 
 def test_the_folder_that_psutil_reads_is_put_back(node: Node) -> None:

@@ -15,9 +15,11 @@ from pathlib import Path
 from typing import Final
 
 from trialboot.core.dataclass import dataclass
+from trialboot.core.errors import HostError
 from trialboot.core.regex import regex
 from trialboot.core.verify.cni import PROFILES
 from trialboot.host.door import Host
+from trialboot.host.processes import named
 
 LARGEST: Final = 16 << 20
 MAX_BYTES: Final = 128 << 20
@@ -88,9 +90,10 @@ def _agent_root(host: Host, names: tuple[str, ...]) -> Path | None:
     Any pod may use the name of an agent. A process with CAP_SYS_ADMIN could load programs itself,
     so it gains nothing from us.
     """
-    for process in sorted(host.path("/proc").glob("[0-9]*")):
-        with suppress(OSError):
-            if (process / "comm").read_text(errors="replace").strip() in names:
+    with suppress(HostError):  # no /proc
+        for pid in named(host, names):
+            process = host.path(f"/proc/{pid}")
+            with suppress(OSError):
                 has = _CAPABILITIES.search((process / "status").read_bytes())
                 if has and int(has[1], 16) & _SYS_ADMIN:
                     return process / "root"
