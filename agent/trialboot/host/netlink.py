@@ -1,8 +1,7 @@
-"""Sends rtnetlink requests and parses their answers, without a library.
+"""Sends netlink requests, repeats interrupted dumps, and splits the answers into messages.
 
-No version of pyroute2 can read the id of a tc filter's program. Its import alone takes 110 ms and
-25 MB, and a table of 10,000 routes takes a second and 80 MB. Layouts:
-linux/{netlink,rtnetlink,if_link}.h; RFC 3549.
+`rtnetlink` decodes links, addresses and neighbours with pyroute2. Routes, rules, tc filters and
+devlink are decoded with the functions here; ADR 4 says why. Layouts: linux/netlink.h; RFC 3549.
 """
 
 import errno
@@ -22,10 +21,6 @@ FAMILIES: Final = {2: 4, 10: 16}  # address size in bytes of IPv4 and IPv6; othe
 TRIES: Final = 5  # attempts per dump
 _MAX_ERRNO: Final = 4095  # MAX_ERRNO of the kernel
 _PAUSE: Final = 0.05  # seconds between two tries
-_GET_LINK: Final = 18
-# Counters are two thirds of a link's message, and are not needed.
-_LINKS: Final = struct.pack("=BxHiIIHHI", 0, 0, 0, 0, 0, 8, 29, 8)  # IFLA_EXT_MASK: SKIP_STATS
-_LINK_NAME: Final = 3
 _MESSAGE: Final = struct.Struct("=IHH8x")
 _ATTRIBUTE: Final = struct.Struct("=HH")
 
@@ -68,30 +63,11 @@ def ask(netlink: Netlink, kind: int, body: bytes, *, flags: int = 0) -> tuple[by
     return parse_dump(netlink(header + body))
 
 
-def dump_links(netlink: Netlink, sleep: Callable[[float], None]) -> tuple[bytes, ...]:
-    """Return all RTM_NEWLINK messages of this network namespace. Raises `OSError`."""
-    return dump(netlink, _GET_LINK, _LINKS, sleep)
-
-
-def link_name(body: bytes) -> tuple[int, bytes]:
-    """Return ifindex and name of an RTM_NEWLINK message; the name may have any bytes.
-
-    The kernel puts the name first. Stopping there saves a third of the time for all links.
-    Raises `OSError` if the message is cut short.
-    """
-    (number,) = unpack("=4xi", body)
-    name = parse_attributes(body, 16, until=_LINK_NAME).get(_LINK_NAME, b"")
-    return number, name.partition(b"\0")[0]
-
-
-def parse_attributes(chain: bytes, at: int = 0, *, until: int | None = None) -> Attributes:
-    """Return the attributes from `at` on, up to the type `until`.
-
-    Raises `OSError` if it is cut short.
-    """
+def parse_attributes(chain: bytes, at: int = 0) -> Attributes:
+    """Return the attributes from `at` on. Raises `OSError` if it is cut short."""
     found, end, header = {}, len(chain), _ATTRIBUTE.unpack_from
     try:
-        while at < end and until not in found:
+        while at < end:
             length, kind = header(chain, at)
             if not 4 <= length <= end - at:  # noqa: PLR2004  the header's own length
                 raise cut_short()

@@ -1,7 +1,7 @@
 """Reads which eBPF programs are attached where.
 
 It queries each place where programs can be attached, then reads the programs' names. Ids never
-leave this file, because a reboot renumbers them. Layouts: linux/{bpf,rtnetlink,pkt_cls,if_link}.h.
+leave this file, because a reboot renumbers them. Layouts: linux/{bpf,rtnetlink,pkt_cls}.h.
 """
 
 import errno
@@ -16,7 +16,7 @@ from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.facts import Attachment
-from trialboot.host import bpf, netlink
+from trialboot.host import bpf, netlink, rtnetlink
 from trialboot.host.door import Host
 
 GET_QDISC: Final = 38
@@ -44,15 +44,6 @@ _CGROUP: Final = {
     49: "unix_connect", 50: "unix_sendmsg", 51: "unix_recvmsg", 52: "unix_getpeername",
     53: "unix_getsockname",
 }  # fmt: skip
-
-
-class DumpedLink(NamedTuple):
-    """One interface in the link dump."""
-
-    number: int
-    place: str
-    kind: str
-    xdp: tuple[int, ...]  # ids of its XDP programs
 
 
 class _Place(NamedTuple):
@@ -128,17 +119,6 @@ def read_attachments(
         return Unknown(f"{why}; needs CAP_NET_ADMIN and CAP_SYS_ADMIN" if is_refused else why)
 
 
-def parse_device(body: bytes) -> DumpedLink:
-    """Parse one RTM_NEWLINK message. Raises `OSError` if it is cut short."""
-    (number,) = netlink.unpack("=4xi", body)
-    link = netlink.parse_attributes(body, 16)
-    details = netlink.parse_attributes(link.get(18, b""))  # IFLA_LINKINFO
-    modes = netlink.parse_attributes(link.get(43, b""))  # IFLA_XDP: driver, generic, hardware
-    programs = (netlink.unpack("=I", modes[mode])[0] for mode in (5, 6, 7) if mode in modes)
-    name, kind = netlink.text(link.get(3, b"")), netlink.text(details.get(1, b""))
-    return DumpedLink(number, f"dev:{name}", kind, tuple(programs))
-
-
 def parse_filter(body: bytes) -> tuple[int, str] | None:
     """Return program id and filter name in one RTM_NEWTFILTER message; None if it has no eBPF."""
     message = netlink.parse_attributes(body, 20)
@@ -177,20 +157,20 @@ def parse_netfilter(info: bytes) -> tuple[int, str] | None:
 
 
 def _on_links(kernel: _Kernel) -> Iterator[_Attached]:
-    bodies = netlink.dump_links(kernel.exchange, kernel.sleep)
-    devices = {device.number: device for device in map(parse_device, bodies)}
-    for number, device in devices.items():
-        yield from (_Attached(device.place, "xdp", "", "xdp", id_) for id_ in device.xdp)
-        yield from _query(kernel, number, _Place(device.place, "skb", "tcx", _TCX))
-        if device.kind == "netkit":
-            place = _Place(device.place, "skb", "netkit", _NETKIT, _NO_PRIMARY)
-            yield from _query(kernel, number, place)
+    places = {}
+    for link in rtnetlink.read_links(kernel.exchange, kernel.sleep):
+        place = places[link.number] = f"dev:{link.name}"
+        yield from (_Attached(place, "xdp", "", "xdp", id_) for id_ in link.xdp)
+        yield from _query(kernel, link.number, _Place(place, "skb", "tcx", _TCX))
+        if link.kind == "netkit":
+            netkit = _Place(place, "skb", "netkit", _NETKIT, _NO_PRIMARY)
+            yield from _query(kernel, link.number, netkit)
     for qdisc in netlink.dump(kernel.exchange, GET_QDISC, bytes(20), kernel.sleep):
         (number,) = netlink.unpack("=4xi", qdisc)
         kind = netlink.text(netlink.parse_attributes(qdisc, 20).get(1, b""))
-        for direction in _DIRECTIONS.get(kind, ()) if number in devices else ():
+        for direction in _DIRECTIONS.get(kind, ()) if number in places else ():
             for program, label in _filters(kernel, number, _PARENTS[direction]):
-                yield _Attached(devices[number].place, "skb", direction, "tc", program, label)
+                yield _Attached(places[number], "skb", direction, "tc", program, label)
 
 
 def _filters(kernel: _Kernel, number: int, parent: int) -> Iterator[tuple[int, str]]:

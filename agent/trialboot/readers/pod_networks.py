@@ -1,18 +1,15 @@
 """Reads the pods of this node, and how each is connected, without entering any of them.
 
 /proc/PID/net shows a process's network namespace to every user (proc_pid_net(5)).
-Only this module imports pyroute2, which decodes the links of the host.
 """
 
 import re
 import socket
-import struct
-import warnings
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, ip_address
 from itertools import islice
-from typing import Any, Final, TypeAlias
+from typing import Final, TypeAlias
 
 from trialboot.core.dataclass import dataclass
 from trialboot.core.errors import HostError
@@ -21,11 +18,10 @@ from trialboot.core.regex import regex
 from trialboot.core.verify.cni import NODE_DEVICES, pod_class
 from trialboot.core.verify.proof import Means, Way
 from trialboot.host.door import Host
-from trialboot.host.netlink import ask, dump_links, exchange, parse_attributes, unpack
+from trialboot.host.netlink import exchange
 from trialboot.host.netns import Namespace, namespace_of, own_inode
-
-Message: TypeAlias = Any
-"""A netlink message of pyroute2: all its versions have `get_attr(name)`."""
+from trialboot.host.processes import list_pids
+from trialboot.host.rtnetlink import LinkEntry, namespace_id, read_links
 
 HostEnds: TypeAlias = Mapping[int, tuple[str, int]]
 """The host's ends of pod links: (name, index of the other end) by the other end's namespace.
@@ -37,9 +33,6 @@ also match the pods of a nested node.
 _MAX_NAMESPACES: Final = 512
 _MAX_PROCESSES: Final = 16  # per namespace, whose names are read
 _HOLDER: Final = "pause"
-_HEADER: Final = struct.Struct("=I12x")  # struct nlmsghdr, with only its length
-_GET_NSID: Final = 90  # RTM_GETNSID, linux/net_namespace.h
-_NSID, _OF_PID = 1, 2  # NETNSA_NSID, NETNSA_PID
 _REJECT: Final = 0x200  # RTF_REJECT
 _UNPROVEN: Final = 0x08 | 0x40  # IFA_F_DADFAILED, IFA_F_TENTATIVE
 _LOCAL: Final = regex(r"\|-- (\S+)\n(?: +/.*\n)*? +/32 host LOCAL")
@@ -69,24 +62,24 @@ class Pod:
 def read_pods(host: Host) -> tuple[Pod, ...] | Unknown:
     """Read the pods; a CNI's own endpoint comes first, because no network policy applies to it."""
     try:
-        ends = parse_host_ends(_links(host))
+        ends = parse_host_ends(read_links(exchange, host.sleep))
         namespaces = _read_namespaces(host) if ends else {}
         readings = (_read_pod(host, processes, ends) for processes in namespaces.values())
         pods = [pod for pod in islice(readings, _MAX_NAMESPACES) if pod]
     except OSError as error:
         return Unknown(f"pods: {error.strerror or error}")
+    except HostError as error:
+        return Unknown(f"pods: {error}")
     return tuple(sorted(pods, key=lambda pod: (pod.link not in NODE_DEVICES, pod.link)))
 
 
-def parse_host_ends(links: Iterable[Message]) -> HostEnds:
+def parse_host_ends(links: Iterable[LinkEntry]) -> HostEnds:
     """Return the host's ends of the links whose other end is in the namespace of a pod."""
-    named = ((link, link.get_attr("IFLA_IFNAME")) for link in links)
-    ends = {
-        link.get_attr("IFLA_LINK_NETNSID"): (name, link.get_attr("IFLA_LINK") or 0)
-        for link, name in named
-        if name in NODE_DEVICES or pod_class(name)
+    return {
+        link.peer_namespace: (link.name, link.peer)
+        for link in links
+        if link.peer_namespace is not None and (link.name in NODE_DEVICES or pod_class(link.name))
     }
-    return {nsid: end for nsid, end in ends.items() if nsid is not None}
 
 
 def parse_gateway(routes: str, routes6: str) -> str:
@@ -150,26 +143,10 @@ def _routes(table: str) -> Iterator[tuple[str, IPv4Network, IPv4Address]]:
             yield link, IPv4Network(f"{first}/{bits}"), hop
 
 
-def _links(host: Host) -> Iterator[Message]:
-    """Yield the links of the host. Raises `OSError`.
-
-    They are decoded one at a time: pyroute2's own list takes 28 kB for each link.
-    """
-    with warnings.catch_warnings():
-        # The pyroute2 of Ubuntu 22.04 uses deprecated Python features.
-        warnings.simplefilter("ignore", DeprecationWarning)
-        from pyroute2.netlink.rtnl.ifinfmsg import ifinfmsg  # noqa: PLC0415  25 MB and 400 ms
-
-    for body in dump_links(exchange, host.sleep):
-        link = ifinfmsg(_HEADER.pack(_HEADER.size + len(body)) + body)
-        link.decode()
-        yield link
-
-
 def _read_namespaces(host: Host) -> dict[int, list[Namespace]]:
     """Return the processes of each network namespace except ours, by the namespace's inode."""
     namespaces: dict[int, list[Namespace]] = {}
-    for pid in sorted(int(e.name) for e in host.path("/proc").iterdir() if e.name.isdecimal()):
+    for pid in list_pids(host):
         with suppress(FileNotFoundError, ProcessLookupError):  # the process has ended
             namespace = namespace_of(host, pid)
             namespaces.setdefault(namespace.inode, []).append(namespace)
@@ -180,12 +157,12 @@ def _read_namespaces(host: Host) -> dict[int, list[Namespace]]:
 def _read_pod(host: Host, processes: Sequence[Namespace], ends: HostEnds) -> Pod | None:
     """Read the pod of one namespace; None if it belongs to no pod, or no longer exists."""
     try:
-        end = ends.get(_namespace_id(processes[0].pid))
+        number = namespace_id(exchange, processes[0].pid)
     except ProcessLookupError:
         return None
-    if end is None:
+    if number is None or number not in ends:
         return None
-    link, index = end
+    link, index = ends[number]
     names = _read_names(host, processes)
     namespace = next((one for one, name in names.items() if name != _HOLDER), processes[0])
 
@@ -208,16 +185,6 @@ def _read_pod(host: Host, processes: Sequence[Namespace], ends: HostEnds) -> Pod
         addresses=tuple(filter(None, addresses)),
         programs=tuple(dict.fromkeys(name for name in names.values() if name != _HOLDER)),
     )
-
-
-def _namespace_id(pid: int) -> int:
-    """Return the id that a process's namespace has in ours; -1 if none: no link leads there.
-
-    pyroute2 has this request only from 0.7 on.
-    """
-    body = struct.pack("=BxxxHHI", 0, 8, _OF_PID, pid)
-    answers = (parse_attributes(answer, 4) for answer in ask(exchange, _GET_NSID, body))
-    return next((unpack("=i", answer[_NSID])[0] for answer in answers if _NSID in answer), -1)
 
 
 def _read_names(host: Host, processes: Sequence[Namespace]) -> dict[Namespace, str]:

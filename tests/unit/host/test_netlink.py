@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.fakes.netlink_messages import DONE, INTERRUPTED, attribute, link, message
+from tests.fakes.netlink_messages import DONE, INTERRUPTED, attribute, message
 from trialboot.host import netlink
 
 
@@ -61,14 +61,6 @@ def test_attributes_lose_their_flags_and_padding() -> None:
 
 def test_attributes_may_begin_behind_a_header() -> None:
     assert netlink.parse_attributes(b"head" + attribute(3, b"abcd"), 4) == {3: b"abcd"}
-
-
-def test_a_link_has_its_name_whatever_bytes_it_is_of() -> None:
-    assert netlink.link_name(link(7, b"v\xff\x01", {18: b"nonsense"})) == (7, b"v\xff\x01")
-
-
-def test_a_link_without_a_name_has_an_empty_one() -> None:
-    assert netlink.link_name(struct.pack("=BxHiII", 0, 1, 7, 0, 0)) == (7, b"")
 
 
 @pytest.mark.parametrize("times", [1, 4])

@@ -29,7 +29,8 @@ from trialboot.core.nextboot.kernel_config import parse_options
 from trialboot.features.doctor import safeguards
 from trialboot.features.load_test.rules.bpf_object import patched
 from trialboot.features.load_test.rules.iproute2_object import parse_object
-from trialboot.readers import ebpf, evidence, kernel, modules, network, packages, settings, spool
+from trialboot.host import rtnetlink
+from trialboot.readers import ebpf, evidence, kernel, modules, packages, settings, spool
 from trialboot.readers.cni.configuration import parse_configuration
 from trialboot.readers.cni.containers import parse_container, parse_place
 from trialboot.readers.cni.logs import parse_refusals
@@ -59,13 +60,12 @@ def message(parse: Callable[..., object]) -> Parse:
 
 
 MESSAGES = {
-    "link": message(network.parse_link),
-    "address": message(network.parse_address),
+    "link": rtnetlink.parse_link,
+    "address": rtnetlink.parse_address,
     "route": message(routes.parse_route),
     "rule": message(routes.parse_rule),
-    "neighbour": message(network.parse_neighbour),
-    "gateway": message(network.parse_asked),
-    "tunnel": message(network.parse_tunnel),
+    "neighbour": rtnetlink.parse_neighbour,
+    "tunnel": rtnetlink.parse_tunnel_end,
 }
 ROUTES = b"eth0\t00000000\t010200C0\t0003\t0\t0\t0\t00000000\t0\t0\t0   \n"
 LOG = b"2024-05-01T09:55:00.1Z stderr F failed to probe\n"
@@ -107,7 +107,7 @@ PARSERS: dict[str, tuple[Parse, bytes]] = {
     "the loaded modules": (text(modules.parse_loaded), b"ext4 999424 2 a,b, Live 0x0\n"),
     "modules.dep": (text(modules.parse_dependencies), b"kernel/plain.ko:\n"),
     "modules.builtin": (text(modules.parse_builtin), b"kernel/plain.ko\n"),
-    "netlink's device": (ebpf.parse_device, device(2, "eth0", "veth")),
+    "netlink's device": (rtnetlink.parse_link, device(2, "eth0", "veth")),
     "netlink's filter": (ebpf.parse_filter, bpf_filter(42, "name")),
     **{f"netlink's {name}": (parse, b"\2".ljust(80, b"\4")) for name, parse in MESSAGES.items()},
 }

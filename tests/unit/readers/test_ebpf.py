@@ -37,15 +37,6 @@ MOUNTINFO = """\
 """
 
 
-def test_a_device_tells_name_kind_and_xdp_of_every_mode() -> None:
-    xdp = attribute(2, b"\x04") + attribute(5, number(7)) + attribute(6, number(8))
-
-    assert ebpf.parse_device(device(2, "eth0", "veth", xdp)) == ebpf.DumpedLink(
-        2, "dev:eth0", "veth", (7, 8)
-    )
-    assert ebpf.parse_device(device(1, "lo")) == ebpf.DumpedLink(1, "dev:lo", "", ())
-
-
 def test_only_a_filter_with_an_ebpf_program_has_one() -> None:
     assert ebpf.parse_filter(bpf_filter(42, "name")) == (42, "name")
     assert ebpf.parse_filter(tc(2, "bpf")) is None

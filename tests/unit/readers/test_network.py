@@ -6,6 +6,7 @@ import struct
 from collections.abc import Iterator
 from dataclasses import fields
 from pathlib import Path
+from typing import NamedTuple
 
 import pytest
 
@@ -22,23 +23,27 @@ from tests.fakes.netlink_messages import (
 from trialboot.core.facts import Unknown
 from trialboot.core.verify import facts
 from trialboot.host.door import Host
-from trialboot.readers.network import (
-    ADDRESSES,
-    FORWARDING,
-    NEIGHBOURS,
-    NEXT_HOPS,
-    ROUTES,
-    RULES,
-    Subject,
-    parse_address,
-    parse_link,
-    parse_neighbour,
-    read_network,
-)
+from trialboot.readers.network import read_network
 from trialboot.readers.network.routes import parse_route, parse_rule
 
 NAMES = {1: "lo", 2: "eth0", 3: "br0"}
 Found = dict[int, bytes | int]
+
+
+class Subject(NamedTuple):
+    """A kind of dump: its name in messages, and the type and family of its request."""
+
+    name: str
+    request: int
+    family: int = 0
+
+
+ADDRESSES = Subject("addresses", 22)
+ROUTES = Subject("routes", 26)
+NEIGHBOURS = Subject("neighbours", 30)
+RULES = Subject("rules", 34)
+FORWARDING = Subject("forwarding tables", 30, family=7)
+NEXT_HOPS = Subject("nexthop objects", 106)
 
 
 def ip(text: str) -> bytes:
@@ -90,6 +95,19 @@ def a_route(**changed: object) -> facts.Route:
     return facts.Route(**values)  # type: ignore[arg-type]
 
 
+def read_with(subject: object, body: bytes) -> facts.Network:
+    """Read a host that has the links of NAMES, and this one message in the dump of a subject."""
+    netlink = FakeNetlink()
+    links = [link(number, name.encode()) for number, name in NAMES.items()]
+    netlink.answers[LINK] = [whole(*links)]
+    netlink.answers[subject] = [whole(links[2], body) if subject == LINK else whole(body)]
+    return read(netlink)
+
+
+def read_link(body: bytes) -> facts.Link:
+    return read_with(LINK, body).links[-1]
+
+
 # ---- links and addresses -------------------------------------------------------------------
 
 
@@ -105,7 +123,7 @@ def test_all_facts_of_a_link_are_read() -> None:
         56: b"0000:3b:00.0\0",
     }
 
-    assert parse_link(link(2, b"eth0", found), NAMES, lambda name: name.decode().upper()) == (
+    assert read_link(link(2, b"eth0", found)) == (
         facts.Link(
             name="eth0",
             kind="veth",
@@ -116,14 +134,40 @@ def test_all_facts_of_a_link_are_read() -> None:
             master="br0",
             permanent_mac="02:00:00:00:00:02",
             bus="0000:3b:00.0",
-            mac_origin="ETH0",
             elsewhere=True,
-        ),
+        )
     )
 
 
+@pytest.mark.parametrize("size", [0, 4, 6, 16, 20], ids=["none", "ipip", "mac", "ip6tnl", "ipoib"])
+def test_hardware_address_of_any_length_is_read_as_hex(size: int) -> None:
+    """Contracts on disk have this form; pyroute2's own forms differ for all but six bytes."""
+    raw = bytes(range(0xA0, 0xA0 + size))
+    found = read_link(link(2, b"eth0", {1: raw, 54: raw, 4: 1500}))
+    (entry,) = read_with(NEIGHBOURS, neighbour({1: ip("10.0.0.9"), 2: raw})).neighbours
+    assert (found.mac, found.permanent_mac, entry.mac) == (raw.hex(":"),) * 3
+
+
+@pytest.mark.parametrize(
+    ("subject", "part", "body"),
+    [
+        (ADDRESSES, "addresses", b"\2"),
+        (ADDRESSES, "addresses", address({})),
+        (ADDRESSES, "addresses", address({2: b"odd"})),
+        (NEIGHBOURS, "neighbours", neighbour({})),
+        (NEIGHBOURS, "neighbours", neighbour({1: b"odd"})),
+        (FORWARDING, "tunnels", neighbour({1: b"odd"}, family=7)),
+    ],
+)
+def test_undecodable_message_makes_its_part_unknown(
+    subject: Subject, part: str, body: bytes
+) -> None:
+    why = Unknown(f"netlink {subject.name}: the answer is cut short")
+    assert getattr(read_with(subject, body), part) == why
+
+
 def test_a_name_may_be_of_any_bytes() -> None:
-    assert parse_link(link(2, b"v\xff\x01"), NAMES)[0].name == "v\ufffd\x01"
+    assert read_link(link(2, b"v\xff\x01")).name == "v\ufffd\x01"
 
 
 @pytest.mark.parametrize(
@@ -132,12 +176,12 @@ def test_a_name_may_be_of_any_bytes() -> None:
     ids=["unknown", "not present", "down", "lower layer down", "testing", "dormant", "up"],
 )
 def test_carrier_follows_the_operational_state(state: int, carrier: bool) -> None:
-    assert parse_link(link(2, b"eth0", {16: bytes([state])}), NAMES)[0].carrier is carrier
+    assert read_link(link(2, b"eth0", {16: bytes([state])})).carrier is carrier
 
 
 @pytest.mark.parametrize(("flags", "up"), [(0x1003, True), (0x1002, False)])
 def test_up_is_the_administrators_flag(flags: int, up: bool) -> None:
-    assert parse_link(link(2, b"eth0", flags=flags), NAMES)[0].up is up
+    assert read_link(link(2, b"eth0", flags=flags)).up is up
 
 
 @pytest.mark.parametrize(
@@ -152,18 +196,18 @@ def test_up_is_the_administrators_flag(flags: int, up: bool) -> None:
          "its link went away", "a family that nobody asked for"],
 )  # fmt: skip
 def test_a_message_has_at_most_one_address(body: bytes, expected: list[str]) -> None:
-    assert [one.address for one in parse_address(body, NAMES)] == expected
+    assert [one.address for one in read_with(ADDRESSES, body).addresses] == expected
 
 
 def test_deprecated_address_is_marked() -> None:
     body = struct.pack("=BBBBI", 2, 24, 0xA0, 0, 2) + attributes({2: ip("10.0.0.1")})
-    assert [one.deprecated for one in parse_address(body, NAMES)] == [True]
+    assert [one.deprecated for one in read_with(ADDRESSES, body).addresses] == [True]
 
 
 def test_an_address_has_link_and_scope() -> None:
     body = address({2: ip("10.0.0.1")}, scope=253)
 
-    assert parse_address(body, NAMES) == (
+    assert read_with(ADDRESSES, body).addresses == (
         facts.Address(link="eth0", address="10.0.0.1/24", scope=253),
     )
 
@@ -365,7 +409,9 @@ def test_each_action_has_its_name(number: int, action: str) -> None:
     ids=["permanent", "without a MAC", "reachable", "no ARP", "its link went away", "a bridge's"],
 )  # fmt: skip
 def test_only_permanent_neighbours_are_read(body: bytes, expected: list[str]) -> None:
-    assert [f"{one.address} {one.mac}" for one in parse_neighbour(body, NAMES)] == expected
+    assert [
+        f"{one.address} {one.mac}" for one in read_with(NEIGHBOURS, body).neighbours
+    ] == expected
 
 
 # ---- the reading ---------------------------------------------------------------------------
@@ -484,7 +530,7 @@ def test_a_default_gateway_that_was_asked_answers_or_is_silent() -> None:
 
 
 @pytest.mark.parametrize(
-    "answer", [[refusal(errno.ENOBUFS)], whole(b"cut"), whole(link(2, b"eth0", {4: b"12"}))],
+    "answer", [[refusal(errno.ENOBUFS)], whole(b"cut"), whole(link(2, b"eth0", {4: b""}))],
 )  # fmt: skip
 def test_without_links_nothing_that_names_one_is_known(answer: list[bytes]) -> None:
     netlink = FakeNetlink()
@@ -494,14 +540,21 @@ def test_without_links_nothing_that_names_one_is_known(answer: list[bytes]) -> N
 
     assert isinstance(network.links, Unknown)
     assert isinstance(network.rules, tuple)
-    if answer != whole(link(2, b"eth0", {4: b"12"})):  # there the names are known
-        assert network.addresses == network.routes == network.neighbours == network.links
+    assert network.addresses == network.routes == network.neighbours == network.links
 
 
 def test_a_dump_that_the_kernel_changes_each_time_is_unknown() -> None:
     netlink = FakeNetlink()
     netlink.answers[RULES] = [TORN]
     assert read(netlink).rules == Unknown("netlink rules, 5 tries: changed while it was read")
+
+
+@pytest.mark.parametrize("subject", [LINK, ADDRESSES, NEIGHBOURS, FORWARDING])
+def test_dump_marked_as_interrupted_at_its_end_is_repeated(subject: object) -> None:
+    netlink = FakeNetlink()
+    netlink.answers[subject].insert(0, [message(3, bytes(4), INTERRUPTED)])
+    assert read(netlink) == read(FakeNetlink())
+    assert netlink.asked.count(subject) == 2
 
 
 def test_an_answer_that_never_comes_is_unknown() -> None:

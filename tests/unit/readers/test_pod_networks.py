@@ -1,11 +1,12 @@
 """Links, gateways, addresses and Service of pods, as the kernel shows them to everybody."""
 
 import struct
-from typing import Any
 
 import pytest
 
+from tests.fakes import netlink_messages
 from trialboot.core.verify.proof import Means, Way
+from trialboot.host.rtnetlink import LinkEntry, parse_link
 from trialboot.readers.pod_networks import (
     parse_address,
     parse_address6,
@@ -15,15 +16,10 @@ from trialboot.readers.pod_networks import (
 )
 
 
-class Message(dict[str, Any]):
-    """What versions of pyroute2 agree on."""
-
-    def get_attr(self, name: str) -> Any:
-        return self.get(name)
-
-
-def link(name: str, other_end: int | None = 2, namespace: int | None = 0) -> Message:
-    return Message(IFLA_IFNAME=name, IFLA_LINK=other_end, IFLA_LINK_NETNSID=namespace)
+def link(name: str, other_end: int | None = 2, namespace: int | None = 0) -> LinkEntry:
+    attributes = {5: other_end, 37: namespace}  # IFLA_LINK, IFLA_LINK_NETNSID
+    found = {kind: value for kind, value in attributes.items() if value is not None}
+    return parse_link(netlink_messages.link(1, name.encode(), {**found}))
 
 
 def test_the_ends_of_pods_are_found_by_name_and_other_namespace() -> None:

@@ -1,17 +1,13 @@
-"""Reads links, addresses, routes, rules and neighbours of this network namespace.
-
-Layouts and numbers: include/uapi/linux/{if_link,if_addr,neighbour}.h of the kernel.
-"""
+"""Reads links, addresses, routes, rules and neighbours of this network namespace."""
 
 import os
 import socket
-import struct
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import fields
 from functools import cache, partial
 from operator import attrgetter
-from typing import Final, NamedTuple, TypeAlias, TypeVar
+from typing import Final, TypeAlias, TypeVar
 
 from trialboot.core.facts import Unknown
 from trialboot.core.verify.facts import (
@@ -26,45 +22,29 @@ from trialboot.core.verify.facts import (
     Rule,
     Tunnel,
 )
-from trialboot.host import netlink
+from trialboot.host import netlink, rtnetlink
 from trialboot.host.door import Host
 from trialboot.host.reading import read_attribute
-from trialboot.readers.network.routes import Hop, Names, parse_next_hops, parse_route, parse_rule
+from trialboot.host.rtnetlink import AddressEntry, LinkEntry, NeighbourEntry
+from trialboot.readers.network.routes import (
+    Hop,
+    Names,
+    dump_next_hops,
+    dump_routes,
+    dump_rules,
+    parse_next_hops,
+    parse_route,
+    parse_rule,
+)
 
-_Dump: TypeAlias = tuple[bytes, ...] | Unknown
 _Fact = TypeVar("_Fact", Address, Gateway, Link, Neighbour, Route, Rule, Tunnel)
 _T = TypeVar("_T")
-_Parse: TypeAlias = Callable[[bytes, Names], Iterable[_Fact]]
+_Read: TypeAlias = Callable[[netlink.Netlink, Callable[[float], None]], tuple[_T, ...]]
 
-
-class Subject(NamedTuple):
-    """One kind of facts to dump: its name for people, the request, and the size of its body."""
-
-    name: str
-    request: int
-    size: int
-    family: int = 0
-
-
-ADDRESSES: Final = Subject("addresses", 22, 8)
-ROUTES: Final = Subject("routes", 26, 12)
-NEIGHBOURS: Final = Subject("neighbours", 30, 12)
-RULES: Final = Subject("rules", 34, 12)
-FORWARDING: Final = Subject("forwarding tables", 30, 12, family=7)  # PF_BRIDGE
-NEXT_HOPS: Final = Subject("nexthop objects", 106, 8)
-
-_IFF_UP: Final = 0x1
-_DEPRECATED: Final = 0x20
-"""IFA_F_DEPRECATED of if_addr.h."""
-_LINK_NETNSID: Final = 37
-_WITH_CARRIER: Final = (b"\0", b"\6")  # IF_OPER_UNKNOWN, IF_OPER_UP
+# States of a neighbour: linux/neighbour.h
 _PERMANENT: Final = 0x80  # NUD_PERMANENT
 _SILENT: Final = 0x01 | 0x20  # NUD_INCOMPLETE, NUD_FAILED
 _ANSWERED: Final = 0x02 | 0x04 | 0x08 | 0x10  # NUD_REACHABLE, _STALE, _DELAY, _PROBE
-_NEW_NEIGHBOUR: Final = 28
-_CREATE: Final = 0x400  # NLM_F_CREATE
-_USE: Final = 0x01  # NTF_USE: resolve the neighbour, and change no known entry
-_DESTINATION: Final = 1  # NDA_DST
 _MAC_ORIGINS: Final = {b"0": "permanent", b"1": "random", b"2": "stolen", b"3": "set"}
 
 
@@ -79,13 +59,18 @@ def read_network(
     `attachments` come from `readers.ebpf`. Links are read last, so that they include all links
     that the other parts name.
     """
-    read = partial(_dump, host, exchange)
-    addresses, routes, rules = read(ADDRESSES), read(ROUTES), read(RULES)
-    neighbours, forwarding = read(NEIGHBOURS), read(FORWARDING)
-    links = _or_unknown("links", lambda: netlink.dump_links(exchange, host.sleep))
-    names = links if isinstance(links, Unknown) else _or_unknown("links", lambda: _names(links))
+
+    def read(subject: str, dump: _Read[_T]) -> tuple[_T, ...] | Unknown:
+        return _or_unknown(subject, lambda: dump(exchange, host.sleep))
+
+    addresses = read("addresses", rtnetlink.read_addresses)
+    routes, rules = read("routes", dump_routes), read("rules", dump_rules)
+    neighbours = read("neighbours", rtnetlink.read_neighbours)
+    tunnel_ends = read("forwarding tables", rtnetlink.read_tunnel_ends)
+    links = read("links", rtnetlink.read_links)
+    names = links if isinstance(links, Unknown) else {link.number: link.name for link in links}
     found = _facts("routes", routes, names, partial(parse_route, objects=_objects(host, exchange)))
-    gateways = _facts("neighbours", neighbours, names, parse_asked)
+    gateways = _facts("neighbours", neighbours, names, _gateway)
     if isinstance(found, Unknown):
         gateways = found
     elif not isinstance(gateways, Unknown):  # other neighbours were asked, too
@@ -93,85 +78,57 @@ def read_network(
         gateways = tuple(one for one in gateways if (one.link, one.address) in known)
     mac_origin = partial(_mac_origin, os.fsencode(host.path("/sys/class/net")))
     return Network(
-        links=_facts("links", links, names, partial(parse_link, mac_origin=mac_origin)),
-        addresses=_facts("addresses", addresses, names, parse_address),
+        links=_facts("links", links, names, partial(_link, mac_origin=mac_origin)),
+        addresses=_facts("addresses", addresses, names, _address),
         routes=found,
         rules=_facts("rules", rules, {}, parse_rule),
-        neighbours=_facts("neighbours", neighbours, names, parse_neighbour),
-        tunnels=_facts("forwarding tables", forwarding, names, parse_tunnel),
+        neighbours=_facts("neighbours", neighbours, names, _neighbour),
+        tunnels=_facts("forwarding tables", tunnel_ends, names, _tunnel),
         gateways=gateways,
         attachments=attachments,
     )
 
 
-def parse_link(
-    body: bytes, names: Names, mac_origin: Callable[[bytes], str] = lambda _name: ""
-) -> tuple[Link]:
-    """Parse one RTM_NEWLINK message; `mac_origin` returns the origin of the MAC by a link's name.
-
-    Raises `OSError` if the message is cut short, like all these functions.
-    """
-    _, flags = netlink.unpack("=4xiI", body)
-    attributes = netlink.parse_attributes(body, 16)
-    name = attributes.get(3, b"").partition(b"\0")[0]
-    details = netlink.parse_attributes(attributes.get(18, b""))  # IFLA_LINKINFO
-    link = Link(
-        name=netlink.text(name),
-        kind=netlink.text(details.get(1, b"")),
-        mac=attributes.get(1, b"").hex(":"),
-        mtu=netlink.number_in(attributes, 4),
-        up=bool(flags & _IFF_UP),
-        carrier=attributes.get(16) in _WITH_CARRIER,
-        master=names.get(netlink.number_in(attributes, 10), ""),
-        permanent_mac=attributes.get(54, b"").hex(":"),
-        bus=netlink.text(attributes.get(56, b"")),
-        mac_origin=mac_origin(name),
-        elsewhere=_LINK_NETNSID in attributes,
+def _link(entry: LinkEntry, names: Names, mac_origin: Callable[[bytes], str]) -> Iterable[Link]:
+    yield Link(
+        name=entry.name,
+        kind=entry.kind,
+        mac=entry.mac,
+        mtu=entry.mtu,
+        up=entry.up,
+        carrier=entry.carrier,
+        master=names.get(entry.master, ""),
+        permanent_mac=entry.permanent_mac,
+        bus=entry.bus,
+        mac_origin=mac_origin(entry.raw_name),
+        elsewhere=entry.peer_namespace is not None,
     )
-    return (link,)
 
 
-def parse_address(body: bytes, names: Names) -> tuple[Address, ...]:
-    """Parse one RTM_NEWADDR message; empty if its link went away."""
-    family, length, flags, scope, index = netlink.unpack("=BBBBI", body)
-    if family not in netlink.FAMILIES or index not in names:
-        return ()
-    attributes = netlink.parse_attributes(body, 8)
-    # On a point-to-point link IFA_ADDRESS is the peer's address, and IFA_LOCAL ours. On other
-    # links IPv6 has no IFA_LOCAL.
-    own = netlink.address_in(family, attributes.get(2) or attributes.get(1, b""))
-    old = bool(flags & _DEPRECATED)
-    return (Address(link=names[index], address=f"{own}/{length}", scope=scope, deprecated=old),)
+def _address(entry: AddressEntry, names: Names) -> Iterable[Address]:
+    """Yield the address, unless its link went away."""
+    if entry.link in names:
+        link, deprecated = names[entry.link], entry.deprecated
+        yield Address(link=link, address=entry.address, scope=entry.scope, deprecated=deprecated)
 
 
-def parse_neighbour(body: bytes, names: Names) -> tuple[Neighbour, ...]:
-    """Parse one RTM_NEWNEIGH message; empty unless the neighbour is permanent."""
-    family, index, state = netlink.unpack("=B3xiH2x", body)
-    if family not in netlink.FAMILIES or not state & _PERMANENT or index not in names:
-        return ()
-    attributes = netlink.parse_attributes(body, 12)
-    address = netlink.address_in(family, attributes.get(1, b""))
-    mac = attributes.get(2, b"").hex(":")
-    return (Neighbour(link=names[index], address=address, mac=mac),)
+def _neighbour(entry: NeighbourEntry, names: Names) -> Iterable[Neighbour]:
+    """Yield the neighbour if it is permanent."""
+    if entry.state & _PERMANENT and entry.link in names:
+        yield Neighbour(link=names[entry.link], address=entry.address, mac=entry.mac)
 
 
-def parse_tunnel(body: bytes, names: Names) -> tuple[Tunnel, ...]:
-    """Parse one RTM_NEWNEIGH message of a forwarding table; empty unless it is a tunnel's."""
-    index, state = netlink.unpack("=4xiH2x", body)
-    address = netlink.parse_attributes(body, 12).get(1, b"")  # the other end; bridges have none
-    if not address or not state & _PERMANENT or index not in names:
-        return ()
-    family = next((family for family, size in netlink.FAMILIES.items() if size == len(address)), 0)
-    return (Tunnel(link=names[index], address=netlink.address_in(family, address)),)
+def _tunnel(entry: NeighbourEntry, names: Names) -> Iterable[Tunnel]:
+    """Yield the other end of a tunnel if it is permanent."""
+    if entry.state & _PERMANENT and entry.link in names:
+        yield Tunnel(link=names[entry.link], address=entry.address)
 
 
-def parse_asked(body: bytes, names: Names) -> tuple[Gateway, ...]:
-    """Parse one RTM_NEWNEIGH message; empty unless the neighbour was asked for its MAC."""
-    family, index, state = netlink.unpack("=B3xiH2x", body)
-    if family not in netlink.FAMILIES or not state & (_ANSWERED | _SILENT) or index not in names:
-        return ()
-    address = netlink.address_in(family, netlink.parse_attributes(body, 12).get(1, b""))
-    return (Gateway(link=names[index], address=address, answers=bool(state & _ANSWERED)),)
+def _gateway(entry: NeighbourEntry, names: Names) -> Iterable[Gateway]:
+    """Yield the neighbour if it was asked for its MAC."""
+    if entry.state & (_ANSWERED | _SILENT) and entry.link in names:
+        answers = bool(entry.state & _ANSWERED)
+        yield Gateway(link=names[entry.link], address=entry.address, answers=answers)
 
 
 def ask_gateways(network: Network, *, exchange: netlink.Netlink = netlink.exchange) -> None:
@@ -184,12 +141,8 @@ def ask_gateways(network: Network, *, exchange: netlink.Netlink = netlink.exchan
         return
     known = {(gateway.link, gateway.address) for gateway in network.gateways if gateway.answers}
     for link, address in sorted(_default_gateways(network.routes) - known):
-        family = socket.AF_INET6 if ":" in address else socket.AF_INET
-        raw = socket.inet_pton(family, address)
         with suppress(OSError):  # the link went away, or we are not root: it is not asked
-            head = struct.pack("=B3xiHBB", family, socket.if_nametoindex(link), 0, _USE, 0)
-            question = head + struct.pack("=HH", 4 + len(raw), _DESTINATION) + raw
-            netlink.ask(exchange, _NEW_NEIGHBOUR, question, flags=_CREATE)
+            rtnetlink.resolve_neighbour(exchange, socket.if_nametoindex(link), address)
 
 
 def _default_gateways(routes: Iterable[Route]) -> set[tuple[str, str]]:
@@ -198,27 +151,19 @@ def _default_gateways(routes: Iterable[Route]) -> set[tuple[str, str]]:
     return {(route.link, route.gateway) for route in defaults if route.gateway}
 
 
-def _dump(host: Host, exchange: netlink.Netlink, subject: Subject) -> _Dump:
-    body = bytes([subject.family]).ljust(subject.size, b"\0")
-    return _or_unknown(
-        subject.name, lambda: netlink.dump(exchange, subject.request, body, host.sleep)
-    )
-
-
-def _names(links: tuple[bytes, ...]) -> Names:
-    return {number: netlink.text(name) for number, name in map(netlink.link_name, links)}
-
-
 def _facts(
-    subject: str, messages: _Dump, names: Names | Unknown, parse: _Parse[_Fact]
+    subject: str,
+    entries: tuple[_T, ...] | Unknown,
+    names: Names | Unknown,
+    convert: Callable[[_T, Names], Iterable[_Fact]],
 ) -> tuple[_Fact, ...] | Unknown:
-    """Parse a dump into facts, sorted because the kernel's order means nothing."""
-    if isinstance(messages, Unknown):
-        return messages
+    """Convert a dump into facts, sorted because the kernel's order means nothing."""
+    if isinstance(entries, Unknown):
+        return entries
     if isinstance(names, Unknown):
         return names
     return _or_unknown(
-        subject, lambda: _sorted([one for m in messages for one in parse(m, names)])
+        subject, lambda: _sorted([fact for one in entries for fact in convert(one, names)])
     )
 
 
@@ -258,7 +203,6 @@ def _objects(host: Host, exchange: netlink.Netlink) -> Callable[[int], Iterable[
 
     @cache
     def known() -> Mapping[int, list[Hop]]:
-        body = b"\0" * NEXT_HOPS.size
-        return parse_next_hops(netlink.dump(exchange, NEXT_HOPS.request, body, host.sleep))
+        return parse_next_hops(dump_next_hops(exchange, host.sleep))
 
     return lambda number: known().get(number, [])

@@ -1,4 +1,4 @@
-"""Parses rtnetlink's messages of routes, policy rules and nexthop objects.
+"""Dumps and parses routes, policy rules and nexthop objects, without pyroute2 (ADR 4).
 
 Layouts and numbers: include/uapi/linux/{rtnetlink,fib_rules,nexthop,lwtunnel}.h of the kernel.
 """
@@ -15,6 +15,7 @@ Names: TypeAlias = Mapping[int, str]
 Hop: TypeAlias = tuple[int, netlink.Attributes]
 """The ifindex of a hop, and its attributes as a route has them."""
 
+_GET_ROUTE, _GET_RULE, _GET_NEXT_HOP = 26, 34, 106
 _CLONED: Final = 0x200  # RTM_F_CLONED: a cached answer, not a route
 _TABLE_LOCAL: Final = 255
 _PROTOCOL_KERNEL: Final = 2
@@ -69,6 +70,21 @@ _UNSET: Final = frozenset(
 )
 """Defaults that the kernel reports for unset attributes, and that older kernels omit."""
 _INVERTED: Final = 0x2  # FIB_RULE_INVERT
+
+
+def dump_routes(exchange: netlink.Netlink, sleep: Callable[[float], None]) -> tuple[bytes, ...]:
+    """Return the RTM_NEWROUTE messages of all tables. Like all below, it raises `OSError`."""
+    return netlink.dump(exchange, _GET_ROUTE, bytes(12), sleep)
+
+
+def dump_rules(exchange: netlink.Netlink, sleep: Callable[[float], None]) -> tuple[bytes, ...]:
+    """Return all RTM_NEWRULE messages."""
+    return netlink.dump(exchange, _GET_RULE, bytes(12), sleep)
+
+
+def dump_next_hops(exchange: netlink.Netlink, sleep: Callable[[float], None]) -> tuple[bytes, ...]:
+    """Return all RTM_NEWNEXTHOP messages."""
+    return netlink.dump(exchange, _GET_NEXT_HOP, bytes(8), sleep)
 
 
 def parse_route(
