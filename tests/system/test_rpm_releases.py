@@ -8,10 +8,16 @@ from pathlib import Path
 import pytest
 
 from tests.system import roots, rpms
+from tests.system.nspawn import Machine
+from tests.system.ours import load, start
 from tests.system.packages import STARTED_BY_BOOT, units
 from tests.system.rpms import RpmHost
+from tests.system.service_checks import nothing_failed, runs
 from tests.vm import command
 from tests.vm.node import REPOSITORY
+from trialboot.core.trial.events import Judgement
+from trialboot.core.words import Outcome
+from trialboot.writers import store
 
 PYTHON = "/usr/lib/trialboot/python/bin/python3"
 PLUGIN = "/usr/lib/python3/dist-packages/dnf-plugins/trialboot.py"
@@ -36,6 +42,21 @@ install -D -m 644 -t usr/lib/systemd/system {REPOSITORY}/systemd/trialbootd.serv
 {PLUGIN}
 /usr/bin/trialboot
 /usr/lib/systemd/system/trialbootd.service
+"""
+MESSAGE = "/run/motd.d/trialboot"
+QUICK_VERDICT = """
+[verify]
+minimum_settle_seconds = 1
+settle_seconds = 2
+deadline_seconds = 8
+interval_seconds = 1
+"""
+UPLINK = """
+ip link add eth0 type veth peer name far
+ip link set far up
+ip addr add 10.9.9.2/24 dev eth0
+ip link set eth0 up
+ip route add default via 10.9.9.1
 """
 LIBRARIES = ("dbus.mainloop.glib", "prometheus_client", "psutil", "pyroute2", "systemd.journal")
 
@@ -104,7 +125,7 @@ def libs_package(python_3_12: Path, tmp_path_factory: pytest.TempPathFactory) ->
 @pytest.mark.skipif(os.uname().machine != "x86_64", reason="the releases list x86-64's libraries")
 @pytest.mark.parametrize("release", ["rhel-9-epel", "amazon-2023"])
 def test_trialboot_libs_replaces_the_python_and_libraries_of_the_system(
-    host: RpmHost, libs_package: Path, python_3_12: Path
+    host: RpmHost, libs_package: Path, python_3_12: Path, tmp_path: Path
 ) -> None:
     shutil.copy(python_3_12 / "bin/python3.12", host.place / "usr/bin")
     skipped = shutil.ignore_patterns("site-packages", "test", "config-*", "pkgconfig")
@@ -113,9 +134,36 @@ def test_trialboot_libs_replaces_the_python_and_libraries_of_the_system(
     host.dnf("install", "system-release", "trialboot", "/root/libs.rpm")
     assert host.rpm("--verify", "trialboot", "trialboot-libs") == ""
     host.run("rm", "-r", "/usr/bin/python3", "/usr/lib/python3")
+    host.write("/etc/trialboot/trialboot.d/50-quick.toml", QUICK_VERDICT)
     modules = (*LIBRARIES, "yaml", "trialboot.daemon.process", "trialboot.workers.verify")
     program = f"import sys, {', '.join(modules)}; print(sys.version, dbus.__file__)"
     said = host.run(PYTHON, "-I", "-c", program)
     assert said.startswith("3.12.")
     assert "/usr/lib/trialboot/libs/dbus/" in said
     assert host.run("trialboot", "--version").startswith("trialboot 0.")
+    with Machine(host.place, tmp_path, may_bpf=True) as machine:
+        runs(machine)
+        assert_workers_succeed(machine)
+        assert_login_message_is_copied_until_removal(machine)
+
+
+def assert_workers_succeed(machine: Machine) -> None:
+    machine.run(("sh", "-ec", UPLINK))
+    # The first start may only join a verification that began without the link.
+    for worker in ("snapshot", "verify", "verify", "render"):
+        start(machine, worker)
+    verdict = load(machine, store.JUDGEMENT, Judgement).verdict
+    assert verdict.outcome is Outcome.SOUND, verdict
+    assert "default via 10.9.9.1 dev eth0" in machine.run(("trialboot", "contract"))
+    machine.wait_for(("cat", "/run/trialboot/metrics.prom"), "\ntrialboot_phase")
+    assert ".trouble" not in machine.run(("ls", "/run/trialboot"))
+    assert "Traceback" not in machine.run(("journalctl", "--no-pager", "--unit=trialboot*"))
+    nothing_failed(machine)
+
+
+def assert_login_message_is_copied_until_removal(machine: Machine) -> None:
+    machine.run(("sh", "-c", f"test -f {MESSAGE} && echo stale >{MESSAGE}"))
+    machine.run(("systemctl", "restart", "trialbootd.service"))
+    machine.wait_for(("sh", "-c", f"cmp /run/trialboot/motd {MESSAGE} && echo equal"), "equal")
+    machine.run(("rpm", "--erase", "trialboot", "trialboot-libs"))
+    assert machine.run(("ls", "-A", "/run/motd.d")) == ""
