@@ -135,7 +135,7 @@ def give_back(host: Host, shown: str) -> None:
                 path.unlink()
                 sync_folder(path.parent)
                 checkpoint_journal(host, path.parent)
-            elif block != present:
+            else:
                 _replace(host, path, present, block)
         remove_draft(path)
         remove_durably(host.path(BEFORE))
