@@ -27,6 +27,7 @@ from tests.mutation.mutants import Mutant, guard_mutants_of
 from tests.mutation.sandbox import SCRATCH, confine
 
 _RESULT = SCRATCH / "result.json"
+_OWN_TURNS = 20
 _MEMORY = 4 << 30
 _FIRST_PASS_SECONDS = 3600
 _TEST_SECONDS = 10
@@ -113,23 +114,27 @@ class Runner:
     def _find_killer(self, mutant: Mutant, tests: list[str]) -> str | None:
         if not tests:
             return None
-        killers = self._killers[mutant.place]
-        tests = self._ordered(tests, killers)[: self._limit]
+        tests = self._ordered(tests, mutant.place)[: self._limit]
         seconds = 20 + 30 * sum(self._seconds[test] for test in tests)
         killer = _in_child(partial(self._try, mutant, tests), seconds)
         if killer is None:
             return "a crash or the time limit"
         if killer:
-            killers.append(killer)
+            self._killers[mutant.place].append(killer)
         return killer or None
 
-    def _ordered(self, tests: list[str], killers: list[str]) -> list[str]:
-        """Order tests: killers in the same function, then the fastest of each file in turn."""
+    def _ordered(self, tests: list[str], place: str) -> list[str]:
+        """Order tests: killers in the same function, then the fastest of each file in turn.
+
+        A file that is named after the function's module gets more turns.
+        """
+        killers, names = self._killers[place], place.split(".")[1:-1]
         taken: Counter[str] = Counter()
         turn = {}
         for test in sorted(tests, key=self._seconds.__getitem__):
             file = test.partition("::")[0]
-            taken[file] += 1
+            is_own = any(file.rpartition("/")[2].startswith(f"test_{name}") for name in names)
+            taken[file] += 1 if is_own else _OWN_TURNS
             turn[test] = taken[file] * self._seconds[test]
         return sorted(tests, key=lambda test: (test not in killers, turn[test]))
 
