@@ -1,5 +1,6 @@
 """What BootNext reports and writes after the firmware or another program has interfered."""
 
+import os
 import shutil
 
 import pytest
@@ -169,3 +170,19 @@ def test_on_a_mirrored_esp_only_a_missing_entry_is_a_loss(tmp_path):
     assert not carrier.has_lost()
     aside.rename(entry)
     assert carrier.why_perhaps_lost() == ""
+
+
+def test_copy_needs_room_only_for_what_is_not_there_yet(tmp_path, monkeypatch):
+    node, _, carrier = armed(uefi_node, tmp_path)
+    spare = os.statvfs_result((4096, 1, 1 << 30, 1 << 20, 1 << 20, 0, 0, 0, 0, 255))
+    monkeypatch.setattr(os, "statvfs", lambda _: spare)
+    assert carrier.against() == ()
+    delete_copies(node, carrier)
+    assert "has no room" in carrier.against()[0]
+
+
+def test_huge_program_is_not_read_and_never_counts_as_copied(tmp_path):
+    _, _, carrier = armed(uefi_node, tmp_path)
+    for folder in (FOLDER, "boot/efi/EFI/debian"):
+        os.truncate(tmp_path / folder / "grubx64.efi", 64 << 20)
+    assert carrier.pending() == ""

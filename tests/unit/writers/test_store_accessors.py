@@ -1,10 +1,11 @@
 """What the store's accessors return for a record that is present, missing or damaged."""
 
 from tests.fakes.folder import write
+from tests.unit.core.verify.samples import boot_set
 from tests.unit.loaders.disk import Disk
 from trialboot.core.trial.boot_end import Ends
 from trialboot.core.trial.downtime import Absence
-from trialboot.core.trial.values import Trial
+from trialboot.core.trial.values import Decision, Trial
 from trialboot.writers import store
 
 
@@ -42,3 +43,21 @@ def test_trouble_and_judgement_are_deleted(host):
         store.forget_trouble(host, "pin")
         store.forget_judgement(host)
     assert not any(file.exists() for file in files)
+
+
+def test_notices_are_not_recorded_before_a_first_delivery(host):
+    store.save_notices(host, ("a",))
+    assert store.load_delivered(host) is None
+
+
+def test_decision_that_only_reports_for_another_reason_is_kept(host):
+    decision = Decision(trial=Trial(report_only="the disk was full"))
+    store.save_decision(host, decision)
+    assert store.load_decision(host) == decision
+
+
+def test_file_that_was_set_aside_does_not_replace_a_known_good(host):
+    store.save(host, "/older", Decision(trial=Trial(known_good=boot_set("old"))))
+    trial = Trial(known_good=boot_set("new"), report_only="it was set aside as /older")
+    store.save_decision(host, Decision(trial=trial))
+    assert store.load_decision(host).trial == trial

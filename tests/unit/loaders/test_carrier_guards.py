@@ -1,0 +1,225 @@
+"""What the carriers of one-shots do with unreadable, foreign or missing state."""
+
+import json
+from contextlib import suppress
+
+import pytest
+
+from tests.fakes.folder import folder_host, write
+from tests.unit.answers import why_not
+from tests.unit.boot_hosts import block, fedora
+from tests.unit.loaders import raid_member_host
+from tests.unit.loaders.disk import Disk, make_unreadable
+from tests.unit.loaders.host_folder import OLD, make_node, pinned
+from tests.unit.loaders.kexec_host import BLOCK, allowed
+from tests.unit.loaders.own_block_host import MOUNTS, PLAIN, raid_node
+from trialboot.core.errors import LoaderError
+from trialboot.core.facts import Unknown
+from trialboot.core.kernel import Kernel
+from trialboot.core.loaders.menu import BOOT_NEXT, OWN_BLOCK, RAID_MEMBER, Carrier, Menu
+from trialboot.loaders.menu_files import read_menu
+from trialboot.loaders.one_shots import carriers, second_block
+from trialboot.loaders.one_shots.boot_next import BootNext
+from trialboot.loaders.one_shots.efi_variable import set_variable
+from trialboot.loaders.one_shots.environment_block import BEFORE, EnvironmentBlock, against_block
+from trialboot.loaders.one_shots.kexec import Kexec, against_tools
+from trialboot.loaders.one_shots.lost import read_lost, record_lost
+from trialboot.loaders.one_shots.own_block import OwnBlock
+from trialboot.loaders.one_shots.raid_member import raid_members
+from trialboot.loaders.one_shots.trial_block import SET_IN_THIS_BOOT
+
+ON_RAID = Carrier(RAID_MEMBER, raid_member_host.SERIALS["sda1"])
+
+
+def menu_of(carrier):
+    return Menu(entries=(), default_spec="saved", carrier=carrier)
+
+
+def test_other_carriers_are_the_menus_and_those_with_files_near_boot(tmp_path):
+    folders = (PLAIN, "/efi", "/srv")
+    lines = (f"2{n} 1 8:1 / {folder} rw - ext2 /dev/sda1 rw\n" for n, folder in enumerate(folders))
+    node = raid_node(tmp_path, "".join(lines))
+    for folder in folders:
+        node.write(f"{folder}/trialboot/trial.env", "")
+    assert carriers.other_carriers(node.host, menu_of(Carrier(BOOT_NEXT, "/boot/efi"))) == [
+        OwnBlock(node.host, PLAIN),
+        OwnBlock(node.host, "/efi"),
+        BootNext(node.host, "/boot/efi"),
+    ]
+
+
+def test_carrier_on_a_disk_that_left_its_raid_is_an_error(tmp_path):
+    with pytest.raises(LoaderError, match="has left its RAID"):
+        carriers.carrier_in(make_node(tmp_path).host, menu_of(ON_RAID))
+
+
+def test_one_shot_in_grubs_own_block_cannot_be_lost(tmp_path):
+    assert carriers.why_perhaps_lost(folder_host(tmp_path), menu_of(None), OLD) == ""
+
+
+def test_carrier_that_loses_again_is_recorded_once_and_last(tmp_path):
+    host, first, second = folder_host(tmp_path), ON_RAID, Carrier(OWN_BLOCK, PLAIN)
+    (tmp_path / "boot/trialboot").mkdir(parents=True)
+    for carrier in (first, second, first):
+        record_lost(host, carrier)
+    assert read_lost(host) == (second, first)
+
+
+def test_name_that_is_no_text_is_not_written_to_a_variable(tmp_path):
+    with pytest.raises(LoaderError, match="it is not text"):
+        set_variable(folder_host(tmp_path), "LoaderEntryOneShot", "\udcff.conf")
+
+
+# --- GRUB's own block ---------------------------------------------------------------------------
+
+
+def test_block_at_an_unknown_path_carries_no_one_shot(tmp_path):
+    assert "a loop" in " ".join(against_block(make_node(tmp_path).host, Unknown("a loop")))
+
+
+def test_unreadable_block_has_no_second_block():
+    assert second_block.against_second_block(Unknown("I/O error")) == ()
+
+
+@pytest.mark.parametrize("harm", [make_unreadable, lambda path: path.write_text("half")])
+def test_our_default_is_removed_without_the_saved_block(tmp_path, harm):
+    node = make_node(tmp_path)
+    pinned(node)
+    harm(node.host.path(BEFORE))
+    environment = EnvironmentBlock(node.host)
+    with suppress(LoaderError):  # a folder in the copy's place cannot be deleted
+        environment.give_back()
+    assert environment.values() == {}
+
+
+@pytest.mark.parametrize("boot", ["", "boot-1"])
+def test_saved_block_names_its_boot_if_that_is_known(tmp_path, boot):
+    node = make_node(tmp_path)
+    if boot:
+        node.write("/proc/sys/kernel/random/boot_id", boot)
+    pinned(node)
+    assert json.loads(node.host.read_text(BEFORE))["boot"] == boot
+
+
+# --- GRUB's second block ------------------------------------------------------------------------
+
+
+def with_second_block(root, **values):
+    made = fedora(root, env_block="1+2")
+    made.write("/proc/self/mountinfo", "29 1 0:25 /@ / rw - btrfs /dev/vda2 rw\n")
+    return made.host, made.write("/dev/vda2", bytes(512) + block(**values).encode())
+
+
+def forget_second(host):
+    second_block.forget_second_once(host, "/boot/grub2/grub.cfg", {"env_block": "1+2"})
+
+
+def test_second_block_without_a_one_shot_is_not_written(tmp_path):
+    host, device = with_second_block(tmp_path, other="a")
+    before = device.read_bytes()
+    forget_second(host)
+    assert device.read_bytes() == before
+
+
+def test_lost_write_of_the_second_block_is_an_error(tmp_path, monkeypatch):
+    host, device = with_second_block(tmp_path, next_entry="a")
+    before = device.read_bytes()
+    Disk(monkeypatch).after_sync = lambda: device.write_bytes(before)
+    with pytest.raises(LoaderError, match="does not hold what was written"):
+        forget_second(host)
+
+
+def test_second_block_needs_its_own_mount_and_no_other_btrfs(tmp_path):
+    host, _ = with_second_block(tmp_path)
+    for disk in ("sdb", "sdc"):
+        write(tmp_path, f"/sys/fs/btrfs/other/devices/{disk}")
+    assert isinstance(read_menu(host), Menu)
+    (tmp_path / "proc/self/mountinfo").unlink()
+    assert "second environment block" in why_not(read_menu(host))
+
+
+# --- a block of our own -------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    ("change", "reason"),
+    [
+        ((PLAIN, "/boot"), "no partition is mounted"),
+        (("8:1", "8:9"), "is not known"),
+        (("/dev/sda1 rw", "/dev/sda1 ro"), "mounted read-only"),
+    ],
+)
+def test_own_block_needs_a_known_writable_partition(tmp_path, change, reason):
+    node = raid_node(tmp_path, MOUNTS.replace(*change))
+    assert reason in OwnBlock(node.host, PLAIN).against()[0]
+
+
+def test_link_in_the_place_of_the_block_is_neither_followed_nor_replaced(tmp_path):
+    carrier = OwnBlock(raid_node(tmp_path).host, PLAIN)
+    link = carrier.host.path(carrier.place)
+    link.parent.mkdir()
+    link.symlink_to("elsewhere")
+    assert not carrier.has_entry()
+    with pytest.raises(LoaderError, match="is a link"):
+        carrier.set(OLD)
+    assert link.is_symlink()
+
+
+def test_one_shot_is_lost_only_after_a_reboot(tmp_path):
+    carrier = OwnBlock(raid_node(tmp_path).host, PLAIN)
+    carrier.set(OLD)
+    assert not carrier.has_lost()
+    carrier.host.path(SET_IN_THIS_BOOT).unlink()
+    assert carrier.has_lost()
+
+
+# --- RAID members -------------------------------------------------------------------------------
+
+
+def test_foreign_boot_sectors_are_not_erased(tmp_path):
+    node, foreign = raid_member_host.raid_node(tmp_path), b"\xeb" + raid_member_host.DISK[1:]
+    device = write(tmp_path, "/dev/sda1", foreign)
+    member = raid_members(node.host)[0]
+    assert not member.has_files()
+    member.remove()
+    assert device.read_bytes() == foreign
+
+
+def test_unreadable_member_may_have_a_one_shot_until_it_fails(tmp_path):
+    node = raid_member_host.raid_node(tmp_path)
+    make_unreadable(tmp_path / "dev/sda1")
+    assert raid_members(node.host)[0].has_files()
+    assert "cannot be read" in carriers.why_perhaps_lost(node.host, menu_of(ON_RAID), OLD)
+    node.write("/sys/devices/md0/md/dev-sda1/state", "faulty\n")
+    assert [each.member.name for each in raid_members(node.host)] == ["sdb1"]
+
+
+# --- kexec --------------------------------------------------------------------------------------
+
+
+def test_kexec_leaves_the_marker_of_other_carriers_alone(tmp_path):
+    kexec = Kexec(allowed(tmp_path).host)
+    kexec.set(OLD)
+    assert not kexec.host.exists(SET_IN_THIS_BOOT)
+    assert not kexec.has_lost()
+    marker = write(tmp_path, SET_IN_THIS_BOOT)
+    kexec.forget()
+    assert marker.exists()
+
+
+def test_kernel_without_a_token_is_no_trial_whatever_the_block_holds(tmp_path):
+    make_unreadable(tmp_path / BLOCK)
+    kernel = Kernel(release="6.12", version="", command_line="ro", boot="b", by_kexec=True)
+    assert Kexec(folder_host(tmp_path)).has_started(kernel) is False
+
+
+def test_last_setting_that_kexec_tools_read_decides(tmp_path):
+    host = folder_host(tmp_path)
+    write(tmp_path, "/etc/default/kexec", "LOAD_KEXEC=true\n")
+    assert against_tools(host) == ""
+    write(tmp_path, "/sbin/kexec")
+    write(tmp_path, "/etc/default/kexec.d/empty")
+    write(tmp_path, "/etc/default/kexec.d/off.dpkg-old", "LOAD_KEXEC=false\n")
+    assert against_tools(host) == "LOAD_KEXEC is on in /etc/default/kexec"
+    write(tmp_path, "/etc/default/kexec.d/off", "LOAD_KEXEC=false\n")
+    assert against_tools(host) == ""
