@@ -32,13 +32,16 @@ PLACE = tests/unit/report tests/unit/core/trial/test_machine.py
 quick: set-up  ## the fast tests of one place: PLACE=tests/unit/report
 	$(PYTHON) -m pytest -q -m "not hypothesis and not deep" --numprocesses=2 $(PLACE) tests/unit/test_documents.py tests/unit/test_architecture.py tests/unit/packaging/test_completions.py tests/unit/packaging/test_package_hook.py::test_the_hook_and_the_daemon_know_the_same_packages
 
-# The core's coverage comes from its own tests, without property tests, whose coverage is random.
+# The coverage of the core, and then of the other trusted code, comes from their own tests, without
+# property tests, whose coverage is random.
 # Many of the other tests mostly wait, so four run at a time.
 test: set-up  ## linters, types, unit and host tests (6 minutes)
 	@mkdir -p build
 	$(PYTHON) -m pytest -m "core and not hypothesis and not deep" $(addprefix --cov=,agent/trialboot/core $(wildcard agent/trialboot/features/*/rules)) --cov-report= --numprocesses=2 --dist=worksteal tests/unit/core tests/unit/features/*/rules
 	$(PYTHON) -m coverage report --skip-covered --show-missing --fail-under=100
-	$(PYTHON) -m pytest -m "(hypothesis or not core) and not deep" --numprocesses=4 --dist=worksteal
+	$(PYTHON) -m pytest -m "trusted and not hypothesis and not deep" $(addprefix --cov=agent/trialboot/,daemon loaders workers writers) --cov-report= --numprocesses=2 --dist=worksteal $$($(PYTHON) -m tests.mutation.trusted tests)
+	$(PYTHON) -m coverage report --skip-covered --show-missing --fail-under=100 $$($(PYTHON) -m tests.mutation.trusted modules)
+	$(PYTHON) -m pytest -m "(hypothesis or not (core or trusted)) and not deep" --numprocesses=4 --dist=worksteal
 
 test-deep: set-up  ## power cuts, the model of accidents, mutants (5 minutes)
 	TRIALBOOT_EXPLORE_DEPTH=5 TRIALBOOT_MUTATIONS=10 $(PYTHON) -m pytest -m deep --numprocesses=2 --dist=worksteal

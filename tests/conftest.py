@@ -9,6 +9,7 @@ import pytest
 from hypothesis import settings
 from hypothesis import strategies as st
 
+from tests.mutation.trusted import TESTS
 from tests.system.kubeserver import kube_server
 from trialboot.core.loaders.menu import GRUBS, SYSTEMD_BOOT, Menu
 from trialboot.core.timestamp import NEVER, Timestamp, timestamp_of
@@ -25,19 +26,22 @@ settings.load_profile("trialboot")
 st.register_type_strategy(Timestamp, st.datetimes().map(timestamp_of) | st.just(NEVER))
 _UNIT = Path(__file__).parent / "unit"
 _PURE = (_UNIT / "core", *_UNIT.glob("features/*/rules"))
+_TRUSTED = [Path(__file__).parents[1] / place for place in TESTS]
 _ANY = {field.name: ... for field in fields(Menu)}
 _LOADERS = st.sampled_from([*GRUBS, SYSTEMD_BOOT, "another one"])
 st.register_type_strategy(Menu, st.builds(Menu, **{**_ANY, "loader": _LOADERS}))
 
 
 def pytest_collection_modifyitems(config, items):
-    """Mark the tests of pure code, and start machines only for those who name them.
+    """Mark the tests that measure coverage, and start machines only for those who name them.
 
     A `-m` replaces the default of pyproject.toml, which leaves the machines out.
     """
     for item in items:
         if any(item.path.is_relative_to(folder) for folder in _PURE):
             item.add_marker("core")
+        elif any(item.path.is_relative_to(place) for place in _TRUSTED):
+            item.add_marker("trusted")
     named = set(re.findall(r"\w+", config.getoption("markexpr")))
     unasked = {"vm", "system"} - named
     left_out = [item for item in items if any(item.get_closest_marker(name) for name in unasked)]

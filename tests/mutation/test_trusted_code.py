@@ -1,6 +1,7 @@
 """Tests that a broken guard in the trusted code fails a test.
 
-TRIALBOOT_MUTATIONS=10 tries one mutant in ten (`make test-deep`), 1 each (`make test-long`).
+TRIALBOOT_MUTATIONS=1 tries each mutant (`make test-long`). Any other value gives a sample four
+times as thin as that of the core, whose mutants are cheaper: one in forty for `make test-deep`.
 """
 
 import os
@@ -15,7 +16,8 @@ from tests.mutation.trusted import GROUPS
 pytestmark = pytest.mark.deep
 
 ROOT = Path(__file__).parents[2]
-STRIDE = os.environ.get("TRIALBOOT_MUTATIONS", "40")
+_OF_CORE = int(os.environ.get("TRIALBOOT_MUTATIONS", "40"))
+STRIDE = 1 if _OF_CORE == 1 else 4 * _OF_CORE
 
 
 @pytest.mark.parametrize("group", [name for name, group in GROUPS.items() if group.MODULES])

@@ -1,5 +1,41 @@
-"""The code that writes the boot loader, the records, or requests a reboot."""
+"""The code that writes the boot loader or the records, or requests a reboot."""
 
-MODULES: tuple[str, ...] = ()
+_LOADERS = (
+    "choice", "entries", "grub", "grub_bls", "grub_cfg", "inherited", "interface",
+    "known_good_file", "own_menu", "systemd_boot",
+)  # fmt: skip
+_CARRIERS = (
+    "boot_next", "carriers", "efi_variable", "environment_block", "kexec", "lost", "own_block",
+    "raid_member", "second_block", "trial_block",
+)  # fmt: skip
+_SLOWER = "the same result, only slower"
+_FOR_MYPY = "it only narrows a type for mypy"
+
+MODULES = (
+    *(f"loaders.{name}" for name in _LOADERS),
+    *(f"loaders.one_shots.{name}" for name in _CARRIERS),
+    "writers.power",
+    "writers.store",
+)
 TESTS = ("tests/unit/loaders", "tests/unit/writers")
-EQUIVALENT: dict[str, str] = {}
+EQUIVALENT = {
+    "loaders.grub.Grub._update_carrier: has_changed -> True": _SLOWER,
+    "loaders.grub.Grub._regenerate: not fingerprint -> True": (
+        "a draft with our entry never has the hash of the host's own menu, so it stays as it is"
+    ),
+    "loaders.grub.Grub._check_written: isinstance(menu, Menu) -> True": _FOR_MYPY,
+    "loaders.inherited._clean: without isinstance(clean, Unknown)": _FOR_MYPY,
+    "loaders.inherited._in_images: "
+    "not any((is_there(host, f'{folder}/{_IMAGES}') for folder in ESP_OR_BOOT)) -> False": _SLOWER,
+    "loaders.one_shots.boot_next.BootNext._find_grub: isinstance(current, int) -> True": _FOR_MYPY,
+    "loaders.one_shots.boot_next.BootNext._own_entries: "
+    "without isinstance(o, LoadOption)": _FOR_MYPY,
+    "loaders.one_shots.boot_next._are_same_files: without len(sizes) == 1": _SLOWER,
+    "loaders.one_shots.environment_block._read: return None -> pass": "it returns None as well",
+    "loaders.one_shots.environment_block._read_before: "
+    "isinstance(text, Unknown) -> False": _FOR_MYPY,
+    "loaders.one_shots.raid_member.RaidMember.write: present -> True": (
+        "`set` needs a serial number from udev, and `forget` writes only a block that is present"
+    ),
+    "loaders.one_shots.raid_member._is_readable: return False -> pass": "None is false as well",
+}

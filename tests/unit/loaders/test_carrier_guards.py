@@ -74,7 +74,8 @@ def test_name_that_is_no_text_is_not_written_to_a_variable(tmp_path):
 
 
 def test_block_at_an_unknown_path_carries_no_one_shot(tmp_path):
-    assert "a loop" in " ".join(against_block(make_node(tmp_path).host, Unknown("a loop")))
+    reasons = against_block(make_node(tmp_path).host, Unknown("a loop"))
+    assert reasons[0].endswith(": a loop")
 
 
 def test_unreadable_block_has_no_second_block():
