@@ -118,7 +118,8 @@ def _survive_a_drill(node: Node) -> None:
     left = node.boot_id()
     with suppress(AgentGone):  # the machine may go down before the command has ended
         node.exec("trialboot drill panic --yes", timeout=900)
-    node.wait_serial("this is a drill: a panic on purpose", 900)
+    # Not the drill's own line: these releases may panic before journald has printed it.
+    node.wait_serial("sysrq triggered crash", 900)
     node.say("a drill: this boot panics")
     node.wait_release(node.good, left, timeout=900)
     node.wait_state("it has survived the drill", lambda s: s["verdict"] and s["drilled"])
