@@ -86,8 +86,17 @@ from trialboot.core.trial.events import (
     RolledBack,
     Seen,
 )
+from trialboot.core.trial.execution import (
+    is_keep_failure,
+    may_be_forgotten,
+    must_be_stored_again,
+    next_batch,
+    overtaking,
+    without_failed,
+)
 from trialboot.core.trial.machine import IllegalMoveError
 from trialboot.core.trial.marks import Foretold, why_not_back
+from trialboot.core.trial.mode import RebootGate, reboot_gate
 from trialboot.core.trial.node import DesiredState
 from trialboot.core.trial.pinning import needed_boot_sets, pin_actions, refusal_without_partition
 from trialboot.core.trial.probation import ABRUPT_ENDS
@@ -95,7 +104,6 @@ from trialboot.core.trial.rollback_check import why_no_rollback
 from trialboot.core.trial.values import Decision, Failure, Trial
 from trialboot.core.verify.verdict import Verdict
 from trialboot.core.words import Outcome, Phase
-from trialboot.daemon.performing import may_be_forgotten, overtaking, without_failed
 
 Step = tuple[str, World]
 _DRILL = "a drill"
@@ -609,8 +617,7 @@ class Model(Laws):
         """Perform what is stored; every durable effect may be the last before the power goes."""
         decision = self.shelf.decisions[world.stored]
         found = self._interrupted(world, f"{words}; stored, then") if decision.todo else []
-        once = any(isinstance(action, BootOnce) for action in decision.todo)
-        if world.stage is Stage.FINISH and once and world.full:
+        if world.stage is Stage.FINISH and world.full and must_be_stored_again(decision):
             return [*found, (f"{words}; the disk is full", world)]
         return [*found, *self._rest(world, words, then, spare=may_be_forgotten(decision))]
 
@@ -620,8 +627,9 @@ class Model(Laws):
             return [(words, world._replace(stage=then))]
         found: list[Step] = []
         if why := self._refusal(world, todo[0]):
-            if isinstance(todo[0], Repair):
-                return self._rest(self._saved(world, 1), words, then, spare=spare)
+            decision, refusal = self.shelf.decisions[world.stored], VaultError(why)
+            if without_failed(decision, refusal) or not is_keep_failure(decision, refusal):
+                return self._failed(world, words, then, refusal, spare=spare)
             found = self._unkept(world, f"{words}; {why} {words_of(todo[0])}", then)
             if why in {GONE, DAMAGED}:
                 return found
@@ -657,11 +665,16 @@ class Model(Laws):
         """Reboot, what was secured for it is stored together with it."""
         done = self._do(world, reboot)
         saved = self._saved(done, 2)
-        if isinstance(reboot, Reboot) and reboot.leaving == NOW and world.armed:
+        if self._reboots(world, reboot):
             told = f"{words}; {words_of(reboot)} done, then"
             found = [(f"{told} down before that is stored", self.start(done))]
             return [*found, (f"{words}; REBOOT", self.start(saved))]
         return [*self._interrupted(saved, words), (words, saved._replace(stage=then))]
+
+    @staticmethod
+    def _reboots(world: World, action: Action) -> bool:
+        gate = reboot_gate(stopping=False, armed=world.armed, armed_on_disk=world.armed)
+        return next_batch((action,), NOW).then is not None and gate is RebootGate.OPEN
 
     def _done(self, world: World, action: Action) -> World:
         done, needed = self._do(world, action), self._needed(world.stored)
@@ -757,8 +770,8 @@ class Model(Laws):
         match action:
             case Tell(desired=desired):
                 return self.delivered(world._replace(cordoned=desired.cordoned))
-            case Reboot(leaving=leaving):
-                return self._reboot(world) if leaving == NOW and world.armed else world
+            case Reboot():
+                return self._reboot(world) if self._reboots(world, action) else world
             case _ if self.is_lost(world):
                 return world  # nothing can be written
             case Keep() | PinKnownGood() | BootOnce():

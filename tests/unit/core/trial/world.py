@@ -5,7 +5,7 @@ whatever then happens. The vault refuses a boot set whose files are gone, may re
 for want of room or as damaged, and drops what the trial no longer names. A boot's id is "now"
 while it runs and "before" afterwards, so that the model has finitely many states.
 
-What the shell does about a full disk is asked of the shell itself (`daemon.performing`).
+What the shell does about a full disk is decided by `core.trial.execution`.
 Accidents come in families, so that each can be followed far: an ordinary life, a disk that
 fills up, a loader that takes no writes, a vault that is damaged, somebody else at the loader.
 """
