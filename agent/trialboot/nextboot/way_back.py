@@ -67,12 +67,12 @@ def find_behind(host: Host, menu: Menu, good: BootSet | None) -> Fingerprint | N
 
 def _leads_to(host: Host, menu: Menu, good: BootSet) -> bool:
     """Return whether the default boots a kept boot set. Cached hashes are trusted."""
-    files, cache = known(parts.boot_parts(host, good.fingerprint)), hash_cache.load(host)
-    if any(cached_sha256(host.path(path), cache) != sha256 for path, sha256 in files):
-        return False
     try:
         kept = parts.boot_files(host, good.fingerprint)
     except VaultError:
+        return False
+    files, cache = known(parts.boot_parts(host, good.fingerprint)), hash_cache.load(host)
+    if any(cached_sha256(host.path(path), cache) != sha256 for path, sha256 in files):
         return False
     edits = own_entry.edits_in_menu(host, menu, kept)
     return not (edits or why_not_known_good(without_once(menu), "", good))

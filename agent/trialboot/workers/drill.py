@@ -91,5 +91,5 @@ def _read(host: Host, trial: Trial | Unknown | None, order: Order | Unknown | No
     )
 
 
-if __name__ == "__main__":
+if __name__ == "__main__":  # pragma: no cover
     sys.exit(service.run("drill", work))

@@ -321,5 +321,5 @@ def _boot_kept(host: Host, loader: Loader, boot_set: BootSet) -> None:
         complain(f"autoremove may take the known-good's packages: {error}")
 
 
-if __name__ == "__main__":
+if __name__ == "__main__":  # pragma: no cover
     sys.exit(service.run("pin", work))

@@ -104,5 +104,5 @@ def _delete_one_shot(host: Host, token: str, unstage: Callable[[], None]) -> Non
         raise
 
 
-if __name__ == "__main__":
+if __name__ == "__main__":  # pragma: no cover
     sys.exit(service.run("stage-kexec", work))

@@ -87,5 +87,5 @@ def _is_by_kexec(host: Host, running: Kernel | Unknown) -> bool | Unknown:
     return is_ours if isinstance(is_ours, Unknown) else running.by_kexec and not is_ours
 
 
-if __name__ == "__main__":
+if __name__ == "__main__":  # pragma: no cover
     sys.exit(service.run("standstill", work))

@@ -184,5 +184,5 @@ def _take_back(host: Host, loader: Loader, candidate: Choice) -> None:
     loader.forget_once()
 
 
-if __name__ == "__main__":
+if __name__ == "__main__":  # pragma: no cover
     sys.exit(service.run("take-turn", work))

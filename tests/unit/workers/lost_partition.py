@@ -1,0 +1,21 @@
+"""Simulates a boot that cannot mount the partition that the last shutdown has seen."""
+
+from tests.unit.loaders.host_folder import SIMPLE, Node
+from trialboot.core.boot_set import BootSet
+from trialboot.core.facts import BootId, EntryId
+from trialboot.core.trial.marks import Foretold
+from trialboot.nextboot.boot_marks import MARKS, foretell
+
+
+def lose_boot_partition(node: Node, good: BootSet) -> None:
+    """Record that /boot was a partition, with this known-good. The node has no such mount."""
+    foretold = Foretold(
+        boot=BootId("before"),
+        entry=EntryId(SIMPLE),
+        once=True,
+        behind=good.fingerprint,
+        partitions=("/boot",),
+    )
+    foretell(node.host, foretold)
+    node.write("/proc/sys/kernel/random/boot_id", "b\n")
+    node.write(f"{MARKS}/b.mark", "end\n")

@@ -1,0 +1,34 @@
+"""A drill waits for the hardware that its failure needs, and for no other."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.workers.drill_host import make
+from trialboot.core.errors import HostError
+from trialboot.core.trial.values import Failure
+from trialboot.workers import drill
+
+WATCHDOG = "/sys/class/watchdog/watchdog0/state"
+
+
+def test_panic_needs_no_watchdog(tmp_path):
+    made = make(tmp_path, Failure.PANIC)
+    made.node.write(WATCHDOG, "inactive\n")
+    with pytest.raises(HostError, match="the kernel did not panic"):  # that of a folder
+        drill.work(made.host)
+
+
+def test_hang_waits_for_a_watchdog_whose_driver_loads_late(tmp_path):
+    made = make(tmp_path, Failure.HANG)
+    made.node.write(WATCHDOG, "inactive\n")
+    drill.work(replace(made.host, sleep=lambda _: made.node.write(WATCHDOG, "active\n")))
+    assert made.text("sys/fs/cgroup/init.scope/cgroup.freeze") == "1"
+
+
+def test_nothing_fails_if_the_running_kernel_cannot_be_read(tmp_path, capsys):
+    made = make(tmp_path, Failure.PANIC)
+    made.node.write("/proc/version", "odd")
+    drill.work(made.host)
+    assert made.text("proc/sysrq-trigger") == ""
+    assert "what runs is not known" in capsys.readouterr().out

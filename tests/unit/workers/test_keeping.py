@@ -1,0 +1,55 @@
+"""Keeping a boot set: device trees, unified images, and files that only the vault has."""
+
+import hashlib
+from dataclasses import replace
+
+from tests.unit.boot_hosts import controlled_systemd_boot, image_parts
+from tests.unit.loaders.host_folder import OLD
+from trialboot.core.boot_set import BootSet
+from trialboot.core.facts import EntryId
+from trialboot.core.file_tree import tree_identity
+from trialboot.core.trial.values import Choice
+from trialboot.host.hashes import file_sha256, read_tree
+from trialboot.loaders.grub import Grub
+from trialboot.loaders.systemd_boot import SystemdBoot
+from trialboot.workers.keeping import keep, keep_again
+from trialboot.writers import store
+from trialboot.writers.vault import boot_sets, parts
+
+
+def test_device_tree_of_the_entry_is_kept(node):
+    tree = node.write("/boot/board.dtb", "tree")
+    menu = node.host.read_text("/boot/grub/grub.cfg")
+    node.write("/boot/grub/grub.cfg", menu.replace("initrd\t", "devicetree /board.dtb\ninitrd\t"))
+    boot_set = replace(node.boot_set(), devicetree=file_sha256(tree))
+    keep(node.host, Grub(node.host), Choice(entry=EntryId(OLD), boot_set=boot_set), {})
+    kept = parts.boot_files(node.host, boot_set.fingerprint)
+    assert node.host.read_text(kept.devicetree) == "tree"
+
+
+def test_unified_image_is_kept_although_a_power_cut_left_unpacked_files(tmp_path):
+    made = controlled_systemd_boot(tmp_path)
+    image = image_parts(linux=b"kernel", initrd=b"initrd", cmdline=b"ro\0", osrel=b"ID=debian\n")
+    made.write("/boot/efi/EFI/Linux/a.efi", image)
+    made.write(f"{store.STATE}/unpacked/half", "left over")
+    boot_set = BootSet(
+        release="7.0",
+        kernel=hashlib.sha256(b"kernel").hexdigest(),
+        initrd=hashlib.sha256(b"initrd").hexdigest(),
+        modules="",
+        firmware=tree_identity(read_tree(tmp_path / "lib/firmware")),
+        command_line="ro",
+    )
+    keep(made.host, SystemdBoot(made.host), Choice(entry=EntryId("a.efi"), boot_set=boot_set), {})
+    assert boot_sets.kept(made.host) == (boot_set.fingerprint,)
+
+
+def test_boot_set_is_kept_again_from_the_vault_alone_and_its_hashes_are_cached(node):
+    boot_set, grub, cache = node.boot_set(), Grub(node.host), {}
+    keep(node.host, grub, Choice(entry=EntryId(OLD), boot_set=boot_set), {})
+    (parts.boot_folder(node.host, boot_set.fingerprint) / parts.SECOND).unlink()
+    for kernel in (node.root / "boot").glob("vmlinuz-*"):
+        kernel.unlink()
+    keep_again(node.host, grub, boot_set, cache, "its second initrd is gone")
+    boot_sets.verify(node.host, boot_set.fingerprint)
+    assert hashlib.sha256(b"old firmware").hexdigest() in cache.values()

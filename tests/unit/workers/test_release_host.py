@@ -1,0 +1,39 @@
+"""The removal of the package on hosts whose boot loader is missing, or only read."""
+
+import pytest
+
+from tests.fakes.folder import folder_host, write
+from tests.unit.loaders.host_folder import pinned
+from trialboot.core.errors import LoaderError
+from trialboot.core.trial.values import Decision, Trial
+from trialboot.loaders.menu_files import read_menu
+from trialboot.workers.release_host import release_host
+from trialboot.writers import store
+
+EXTLINUX = "default linux\nlabel linux\n  kernel /vmlinuz\n  append root=/dev/sda2\n"
+
+
+def test_host_that_was_never_pinned_needs_no_boot_loader(tmp_path):
+    release_host(folder_host(tmp_path))
+    assert list(tmp_path.iterdir()) == []
+
+
+@pytest.mark.parametrize("evidence", ["the record", "our menu script"])
+def test_missing_boot_loader_is_an_error_on_a_pinned_host(node, evidence):
+    if evidence == "the record":
+        store.save_decision(node.host, Decision(trial=Trial(known_good=node.boot_set())))
+    else:
+        pinned(node)
+    (node.root / "boot/grub/grub.cfg").unlink()
+    with pytest.raises(LoaderError, match=r"grub\.cfg"):
+        release_host(node.host)
+
+
+def test_loader_that_is_only_read_is_left_alone(tmp_path):
+    """Even a record that cannot be read is no evidence that this loader was written."""
+    host = folder_host(tmp_path)
+    menu = write(tmp_path, "/boot/extlinux/extlinux.conf", EXTLINUX)
+    write(tmp_path, f"{store.STATE}/decision.json", "{")
+    assert read_menu(host).untried
+    release_host(host)
+    assert menu.read_text() == EXTLINUX

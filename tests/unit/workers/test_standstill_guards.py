@@ -1,0 +1,83 @@
+"""The standstill worker after a kexec, and when a fact cannot be read."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.loaders.host_folder import SIMPLE
+from tests.unit.workers.lost_partition import lose_boot_partition
+from tests.unit.workers.standing import stand
+from tests.unit.workers.standstill_systemd import REBOOT, Systemd, line_of
+from trialboot.core.errors import HostError
+from trialboot.loaders.one_shots.kexec import Kexec
+from trialboot.workers import standstill
+from trialboot.writers import store
+
+KEXEC_LOADER = "208\n"
+
+
+@pytest.fixture
+def stuck(tmp_path):
+    """A candidate that has come up in emergency mode."""
+    node = stand(tmp_path)
+    node.write("/proc/version", "Linux version 6.12.117-amd64 (x) (gcc) #1 SMP\n")
+    node.write("/proc/cmdline", f"{line_of(node, SIMPLE)}\n")
+    node.write("/proc/stat", "btime 1\n")
+    node.write("/proc/sys/kernel/random/boot_id", "b\n")
+    return node
+
+
+def commands(node):
+    systemd = Systemd(node.mkconfig)
+    standstill.work(replace(node.host, run=systemd))
+    return systemd.done
+
+
+def start_by_kexec(node, token):
+    node.write("/proc/sys/kernel/bootloader_type", KEXEC_LOADER)
+    node.write("/proc/cmdline", f"{line_of(node, SIMPLE)} trialboot.kexec={token}\n")
+
+
+def test_reboot_is_announced_on_the_console(stuck, capsys):
+    assert commands(stuck) == [REBOOT]
+    assert capsys.readouterr().out.endswith("trialboot: rebooting into the known-good\n")
+
+
+def test_unreadable_kernel_prevents_the_reboot(stuck, capsys):
+    stuck.write("/proc/version", "odd")
+    assert commands(stuck) == []
+    assert "/proc/version does not begin with" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(("token", "done"), [("ours", [REBOOT]), ("another", [])])
+def test_boot_by_kexec_is_left_only_if_it_has_our_token(stuck, token, done):
+    Kexec(stuck.host).consume("ours")
+    start_by_kexec(stuck, token)
+    assert commands(stuck) == done
+
+
+def test_unreadable_kexec_token_prevents_the_reboot(stuck, capsys):
+    start_by_kexec(stuck, "ours")
+    stuck.host.path(Kexec(stuck.host).place).mkdir(parents=True)
+    assert commands(stuck) == []
+    assert Kexec(stuck.host).place in capsys.readouterr().out
+
+
+def test_lost_partition_without_a_record_prevents_the_reboot(stuck, capsys):
+    lose_boot_partition(stuck, stuck.boot_set())
+    stuck.host.path(f"{store.STATE}/decision.json").unlink()
+    assert commands(stuck) == []
+    assert "there is no record" in capsys.readouterr().out
+
+
+def test_unknown_state_of_an_offline_update_prevents_the_reboot(stuck, capsys):
+    systemd = Systemd(stuck.mkconfig)
+
+    def run(argv, **options):
+        if "system-update.target" in argv:
+            raise HostError("systemctl has timed out")
+        return systemd(argv, **options)
+
+    standstill.work(replace(stuck.host, run=run))
+    assert systemd.done == []
+    assert "systemctl has timed out" in capsys.readouterr().out

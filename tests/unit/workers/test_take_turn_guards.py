@@ -1,0 +1,123 @@
+"""A shutdown with an unreadable loader, the firmware's one-shot, or a pending `Unpin`."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.loaders.host_folder import SIMPLE, refused_below
+from tests.unit.workers.firmware_option import set_boot_next
+from tests.unit.workers.fleet_host import GO, armed_node
+from trialboot.core.errors import HostError
+from trialboot.core.facts import BootId, EntryId
+from trialboot.core.gate.board import Membership
+from trialboot.core.loaders.menu import KNOWN_GOOD
+from trialboot.core.timestamp import NEVER
+from trialboot.core.trial.actions import Unpin
+from trialboot.core.trial.values import Decision, Probation, Trial
+from trialboot.loaders.grub import Grub
+from trialboot.loaders.one_shots.environment_block import EnvironmentBlock
+from trialboot.nextboot.boot_marks import FORETOLD, MARKS, read_foretold
+from trialboot.workers import take_turn
+from trialboot.writers import store
+
+
+@pytest.fixture
+def node(tmp_path):
+    return armed_node(tmp_path)
+
+
+def predicted(node):
+    return read_foretold(node.host, BootId("next")).entry
+
+
+def test_default_is_not_restored_while_the_loader_is_being_given_back(node):
+    trial = node.arm(seen=False)
+    Grub(node.host).forget_once()
+    Grub(node.host).make_default(EntryId(SIMPLE))
+    steady = Trial(known_good=trial.known_good, pinned=True)
+    store.save_decision(node.host, Decision(trial=steady, todo=(Unpin(),)))
+    take_turn.work(node.host)
+    assert node.boots() == SIMPLE
+
+
+def test_prediction_follows_the_one_shot_that_the_shutdown_sets(node):
+    node.arm(seen=True)
+    node.is_told(GO)
+    take_turn.work(node.host)
+    assert predicted(node) == SIMPLE
+
+
+def test_prediction_is_deleted_if_the_next_entry_is_unknown(node):
+    node.arm(seen=False)
+    take_turn.work(node.host)
+    assert node.host.exists(FORETOLD)
+    block = EnvironmentBlock(node.host)
+    block.write({**block.values(), "next_entry": "1st"})
+    take_turn.work(node.host)
+    assert not node.host.exists(FORETOLD)
+
+
+def test_deleted_guard_is_announced_and_the_default_is_predicted(node, capsys):
+    armed = node.arm(seen=False)
+    new = armed.candidate
+    probation = Probation(blessed=new, since=NEVER, guard=new.entry)
+    trial = Trial(
+        known_good=new.boot_set, previous=armed.known_good, pinned=True, probation=probation
+    )
+    store.save_decision(node.host, Decision(trial=trial))
+    node.node.write("/boot/initrd.img-6.12.117-amd64", "another one")
+    take_turn.work(node.host)
+    assert predicted(node) == KNOWN_GOOD
+    assert f"«{SIMPLE}» has changed and is not armed yet" in capsys.readouterr().out
+
+
+def test_candidate_waits_for_an_entry_that_the_firmware_starts_first(node, capsys):
+    node.arm(seen=False)
+    set_boot_next(node.node.root)
+    take_turn.work(node.host)
+    assert node.boots() == KNOWN_GOOD
+    assert "«U», which the firmware starts first, needs this boot" in capsys.readouterr().out
+
+
+def test_unreadable_boot_next_does_not_withdraw_the_one_shot(node):
+    node.arm(seen=False)
+    set_boot_next(node.node.root, exists=False)
+    take_turn.work(node.host)
+    assert node.boots() == SIMPLE
+
+
+def test_offline_update_changes_nothing_before_the_trial_has_seen_this_boot(node):
+    """The candidate may be running, and must not wait again."""
+    trial = node.arm(seen=False)
+    Grub(node.host).forget_once()
+    store.save_decision(node.host, Decision(trial=replace(trial, boot=BootId("before"))))
+    (node.node.root / "system-update").symlink_to("/var/lib/system-update")
+    take_turn.work(node.host)
+    assert node.waiting() is None
+
+
+def test_one_shot_that_cannot_be_withdrawn_is_reported(node):
+    node.arm(seen=False)
+    store.MEMBERSHIP.save(node.host, Membership(seen=True))
+    with (
+        refused_below(node.node.root / "boot", 30),
+        pytest.raises(HostError, match="may boot without permission"),
+    ):
+        take_turn.work(node.host)
+
+
+def test_marks_of_earlier_boots_are_deleted_when_the_candidate_gets_its_turn(node):
+    node.arm(seen=True)
+    mark = node.node.write(f"{MARKS}/earlier.mark", "end\n")
+    node.is_told(GO)
+    take_turn.work(node.host)
+    assert not mark.exists()
+
+
+def test_damaged_answer_is_no_permission(node, capsys):
+    node.arm(seen=True)
+    node.is_told(GO)
+    node.host.path(store.PERMISSION).write_text("{")
+    take_turn.work(node.host)
+    assert node.boots() == KNOWN_GOOD
+    assert "nobody has given permission" in capsys.readouterr().out

@@ -1,0 +1,26 @@
+"""Whether a node asks others before a trial, as its configuration and its records say."""
+
+import pytest
+
+from tests.fakes.folder import folder_host, write
+from trialboot.core.gate.board import Membership
+from trialboot.nextboot.waiting import asks_others
+from trialboot.writers import store
+
+
+@pytest.mark.parametrize(
+    ("config", "seen", "asks"),
+    [
+        ("", False, False),
+        ("", True, True),
+        ("[node]\nenabled = false\n", True, False),
+        ('[fleet]\nlock = "https://lock.example"\n', False, True),
+        ("mode =\n", True, True),
+        ("mode =\n", False, False),
+    ],
+)
+def test_node_asks_if_it_has_a_lock_or_uses_a_board(tmp_path, config, seen, asks):
+    host = folder_host(tmp_path)
+    write(tmp_path, "/etc/trialboot/trialboot.toml", config)
+    store.MEMBERSHIP.save(host, Membership(seen=seen))
+    assert asks_others(host) is asks

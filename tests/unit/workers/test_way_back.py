@@ -1,0 +1,65 @@
+"""Whether a restart boots an intact known-good, where that cannot be confirmed."""
+
+import os
+from dataclasses import replace
+
+import pytest
+
+from tests.unit.loaders.host_folder import SIMPLE
+from tests.unit.workers.firmware_option import set_boot_next
+from tests.unit.workers.fleet_host import armed_node
+from tests.unit.workers.lost_partition import lose_boot_partition
+from trialboot.core.facts import EntryId, Unknown
+from trialboot.core.trial.values import Trial
+from trialboot.loaders.grub import Grub
+from trialboot.nextboot import way_back
+from trialboot.writers.vault import parts
+
+
+@pytest.mark.parametrize("trial", [None, Unknown("not JSON"), Trial()])
+def test_known_good_is_not_whole_if_the_record_names_none(node, trial):
+    assert way_back.why_not_whole(node.host, trial) == "there is no known-good"
+
+
+@pytest.mark.parametrize(
+    ("exists", "why"),
+    [
+        (True, "Boot0007 «U» is to be booted once"),
+        (False, "BootNext names Boot0007, which the firmware does not have"),
+    ],
+)
+def test_boot_next_of_the_firmware_prevents_relying_on_the_last_shutdown(node, exists, why):
+    lose_boot_partition(node, node.boot_set())
+    assert way_back.why_not_back(node.host, node.boot_set()) == ""
+    set_boot_next(node.root, exists=exists)
+    assert way_back.why_not_back(node.host, node.boot_set()) == why
+
+
+def test_known_good_is_behind_the_one_shot_only_if_it_is_kept_and_the_default(tmp_path):
+    node = armed_node(tmp_path)
+    good = node.arm(seen=False).known_good
+    menu = Grub(node.host).state()
+    assert way_back.find_behind(node.host, menu, good) == good.fingerprint
+    assert way_back.find_behind(node.host, menu, None) is None
+    assert way_back.find_behind(node.host, replace(menu, saved=EntryId(SIMPLE)), good) is None
+    (parts.boot_folder(node.host, good.fingerprint) / "manifest.json").unlink()
+    assert way_back.find_behind(node.host, menu, good) is None
+
+
+def test_no_partition_is_recorded_if_the_mounts_cannot_be_read(node):
+    node.write("/proc/self/mountinfo", "")
+    assert way_back.boot_partitions(node.host) == ()
+
+
+def test_automount_is_triggered_before_a_partition_counts_as_lost(node, monkeypatch):
+    lose_boot_partition(node, node.boot_set())
+    assert way_back.lost_partition(node.host) == "/boot"
+    mounts, scandir = node.host.read_text("/proc/self/mountinfo"), os.scandir
+
+    def mount_and_list(path):
+        if path == node.root / "boot":
+            node.write("/proc/self/mountinfo", f"{mounts}2 1 8:3 / /boot rw - vfat /dev/sda3 rw\n")
+        return scandir(path)
+
+    monkeypatch.setattr(os, "scandir", mount_and_list)
+    assert way_back.lost_partition(node.host) == ""
