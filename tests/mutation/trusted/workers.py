@@ -1,5 +1,68 @@
-"""The workers that write the boot loader or reboot."""
+"""The workers that write the boot loader or reboot, and their rules."""
 
-MODULES: tuple[str, ...] = ()
-TESTS = ("tests/unit/workers",)
-EQUIVALENT: dict[str, str] = {}
+MODULES = (
+    "workers.pin",
+    "workers.keeping",
+    "workers.take_turn",
+    "workers.stage_kexec",
+    "workers.standstill",
+    "workers.drill",
+    "workers.release_host",
+    "nextboot.waiting",
+    "nextboot.way_back",
+    "core.gate.one_shot",
+    "core.gate.shutdown",
+    "core.trial.pinning",
+    "core.trial.removal",
+    "core.trial.rollback_check",
+)
+TESTS = (
+    "tests/unit/core/gate/test_one_shot.py",
+    "tests/unit/core/gate/test_shutdown.py",
+    "tests/unit/core/trial/test_pinning.py",
+    "tests/unit/core/trial/test_removal.py",
+    "tests/unit/core/trial/test_rollback_check.py",
+    "tests/unit/nextboot/test_linked_modules.py",
+    "tests/unit/nextboot/test_second_initrd.py",
+    "tests/unit/workers/test_drill.py",
+    "tests/unit/workers/test_drill_hardware.py",
+    "tests/unit/workers/test_giving_back.py",
+    "tests/unit/workers/test_keeping.py",
+    "tests/unit/workers/test_lost_partition.py",
+    "tests/unit/workers/test_pin.py",
+    "tests/unit/workers/test_pin_guards.py",
+    "tests/unit/workers/test_probation_workers.py",
+    "tests/unit/workers/test_release_host.py",
+    "tests/unit/workers/test_stage_kexec.py",
+    "tests/unit/workers/test_stage_kexec_guards.py",
+    "tests/unit/workers/test_standstill.py",
+    "tests/unit/workers/test_standstill_guards.py",
+    "tests/unit/workers/test_take_turn.py",
+    "tests/unit/workers/test_take_turn_guards.py",
+    "tests/unit/workers/test_waiting.py",
+    "tests/unit/workers/test_way_back.py",
+)
+_NARROWS = "why_not_fail gives a reason in this case; the test only narrows a type"
+_CHECKED = "missing_file has refused an entry with a missing file; the test only narrows a type"
+EQUIVALENT = {
+    "workers.pin._repair: boot_sets.verify(host, boot_set.fingerprint) -> pass (the 2th)": (
+        "a second read: the files were checked by hash just before they were renamed into place"
+    ),
+    "workers.pin._secure: failed -> True": "an entry that was written has been read back",
+    "workers.keeping.keep: boot_set.fingerprint in boot_sets.kept(host) -> True": (
+        "verify refuses a boot set that is not kept, and that error is suppressed"
+    ),
+    "workers.keeping._files_of: isinstance(path, str) -> True": _CHECKED,
+    "workers.keeping._sources: isinstance(devicetree, str) -> True": _CHECKED,
+    "workers.keeping._sources: without entry.devicetree": "host_path finds no empty path",
+    "workers.take_turn._let_try: turn.move is Move.STAY -> False": "it only saves a read",
+    "workers.drill.work: without not isinstance(trial, Trial)": _NARROWS,
+    "workers.drill.work: without not trial.drill": _NARROWS,
+    "workers.drill.work: without not isinstance(order, Order)": _NARROWS,
+    "nextboot.way_back._leads_to: return False -> pass": (
+        "boot_parts reads the same manifest next, and its error leads to the same result"
+    ),
+    "nextboot.waiting.is_waiting: trial.phase is not Phase.ARMED -> False": (
+        "it only saves reading three files: still_waits tests the phase too"
+    ),
+}
