@@ -23,6 +23,8 @@ from trialboot.writers import failing, store
 
 _PATIENCE: Final = 120.0
 """Seconds to wait for a watchdog or a network card."""
+_JOURNAL_SECONDS: Final = 2.0
+"""Seconds for journald to pass the announcement to the console; a panic would lose it."""
 _FAIL: Final = {
     Failure.PANIC: failing.panic,
     Failure.HANG: failing.hang,
@@ -48,6 +50,7 @@ def work(host: Host) -> None:
     service.announce(
         f"this is a drill: a {failure.words} on purpose; the machine has to come back by itself"
     )
+    host.sleep(_JOURNAL_SECONDS)
     _FAIL[failure](host)
 
 

@@ -1,4 +1,4 @@
-"""A drill waits for the hardware that its failure needs, and for no other."""
+"""A drill waits for the hardware that its failure needs, and for the journal."""
 
 from dataclasses import replace
 
@@ -32,3 +32,15 @@ def test_nothing_fails_if_the_running_kernel_cannot_be_read(tmp_path, capsys):
     drill.work(made.host)
     assert made.text("proc/sysrq-trigger") == ""
     assert "what runs is not known" in capsys.readouterr().out
+
+
+def test_journal_gets_time_for_the_announcement_before_the_panic(tmp_path, capsys):
+    made, pauses = make(tmp_path, Failure.PANIC), []
+
+    def sleep(seconds):
+        is_announced = "this is a drill" in capsys.readouterr().out
+        pauses.append((seconds, is_announced, made.text("proc/sysrq-trigger")))
+
+    with pytest.raises(HostError, match="the kernel did not panic"):
+        drill.work(replace(made.host, sleep=sleep))
+    assert pauses == [(2.0, True, "")]
