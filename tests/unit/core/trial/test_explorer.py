@@ -83,7 +83,10 @@ LAW: Final = (
 )
 MUTANTS: Final = {mutant.name: mutant for module in LAW for mutant in mutants_of(module)}
 CONDEMNED_ONCE: Final = "isinstance(once, Choice) and is_condemned(trial, once.boot_set)"
-CURES: Final = "retry_after_cni_change._helps: programs not in failed.programs and 0 < len(failed.programs) < MAX_CURES"
+CURES: Final = (
+    "retry_after_cni_change._helps: "
+    "programs not in failed.programs and 0 < len(failed.programs) < MAX_CURES"
+)
 WRONG: Final = {
     Family.LIFE: {
         "a human's choice of the known-good condemns the candidate": (
@@ -159,7 +162,8 @@ WRONG: Final = {
             f"{CURES} -> 0 < len(failed.programs) < MAX_CURES"
         ),
         "it is forgotten for which programs a boot set was cured": (
-            "retry_after_cni_change.with_failure: (*before, *failed.programs) -> (*failed.programs,)"
+            "retry_after_cni_change.with_failure: "
+            "(*before, *failed.programs) -> (*failed.programs,)"
         ),
         "what fails for another reason is cured": (f"{CURES} -> programs not in failed.programs"),
     },
