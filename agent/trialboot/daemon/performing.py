@@ -11,7 +11,6 @@ from trialboot.core.trial.execution import (
     may_be_forgotten,
     must_be_stored_again,
     next_batch,
-    overtaking,  # noqa: F401  the model of accidents imports it from here
     without_failed,
 )
 from trialboot.core.trial.loader_release import after
