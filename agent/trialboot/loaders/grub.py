@@ -65,6 +65,8 @@ class Grub(Loader):
         menu = self._update_carrier(menu)
         carrier = carrier_in(self.host, menu)
         super()._set_once(menu, entry)
+        if menu.carrier is None and (reasons := self.block.against()):
+            raise LoaderError(f"the menu reads one-shots only from grubenv: {'; '.join(reasons)}")
         for other in other_carriers(self.host, menu):
             if other != carrier:
                 other.forget()

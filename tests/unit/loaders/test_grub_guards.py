@@ -109,6 +109,15 @@ def test_one_shot_does_not_regenerate_a_menu_without_our_entry(tmp_path):
     assert node.mkconfig.ran == []
 
 
+def test_one_shot_is_not_put_where_grub_cannot_clear_it(tmp_path):
+    """Without our entry the menu reads only grubenv: on RAID the candidate would boot for ever."""
+    node, grub = on_raid(tmp_path)
+    node.write(CFG, PLAIN)
+    with pytest.raises(LoaderError, match="reads one-shots only from"):
+        grub.boot_once(OLD)
+    assert "next_entry" not in grub.block.values()
+
+
 def test_unreadable_menu_is_regenerated_in_the_first_locale(tmp_path):
     node = make_node(tmp_path)
     assert languages(node.host) == ()
