@@ -39,7 +39,7 @@ test: set-up  ## linters, types, unit and host tests (6 minutes)
 	@mkdir -p build
 	$(PYTHON) -m pytest -m "core and not hypothesis and not deep" $(addprefix --cov=,agent/trialboot/core $(wildcard agent/trialboot/features/*/rules)) --cov-report= --numprocesses=2 --dist=worksteal tests/unit/core tests/unit/features/*/rules
 	$(PYTHON) -m coverage report --skip-covered --show-missing --fail-under=100
-	$(PYTHON) -m pytest -m "trusted and not hypothesis and not deep" $(addprefix --cov=agent/trialboot/,daemon loaders workers writers) --cov-report= --numprocesses=2 --dist=worksteal $$($(PYTHON) -m tests.mutation.trusted tests)
+	$(PYTHON) -m pytest -m "trusted and not hypothesis and not deep" $(addprefix --cov=agent/trialboot/,daemon loaders nextboot workers writers) --cov-report= --numprocesses=2 --dist=worksteal $$($(PYTHON) -m tests.mutation.trusted tests)
 	$(PYTHON) -m coverage report --skip-covered --show-missing --fail-under=100 $$($(PYTHON) -m tests.mutation.trusted modules)
 	$(PYTHON) -m pytest -m "(hypothesis or not (core or trusted)) and not deep" --numprocesses=4 --dist=worksteal
 
