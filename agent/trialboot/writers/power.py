@@ -30,8 +30,8 @@ def shutdown_locks(host: Host) -> tuple[ShutdownLock, ...]:
     """Return the locks that block a shutdown. Raises `HostError`."""
     listed = host.call(*_LOGIND_MANAGER, "ListInhibitors")
     return tuple(
-        ShutdownLock(who=str(who), why=str(why), pid=int(pid))
-        for what, who, why, mode, _user, pid in listed
+        ShutdownLock(who=str(who), why=str(why), pid=int(pid), uid=int(uid))
+        for what, who, why, mode, uid, pid in listed
         if "shutdown" in str(what).split(":") and mode in _BLOCKING
     )
 

@@ -25,6 +25,7 @@ class ShutdownLock:
     who: str
     why: str
     pid: int
+    uid: int
 
 
 def why_wait(locks: Sequence[ShutdownLock], package_run: str, waited: float) -> str:
@@ -40,4 +41,5 @@ def why_wait(locks: Sequence[ShutdownLock], package_run: str, waited: float) -> 
 
 
 def _is_update(lock: ShutdownLock) -> bool:
-    return _NEVER_CUT_OFF.match(lock.who) is not None
+    """Return whether a lock is that of an update. Anybody can choose such a name."""
+    return lock.uid == 0 and _NEVER_CUT_OFF.match(lock.who) is not None

@@ -5,8 +5,8 @@ import pytest
 from trialboot.core.trial.inhibitors import PATIENCE, ShutdownLock, why_wait
 
 
-def lock(who: str) -> ShutdownLock:
-    return ShutdownLock(who=who, why="work", pid=42)
+def lock(who: str, uid: int = 0) -> ShutdownLock:
+    return ShutdownLock(who=who, why="work", pid=42, uid=uid)
 
 
 def test_nobody_holds_it_up() -> None:
@@ -36,3 +36,8 @@ def test_a_name_that_only_contains_one_of_theirs_does_not_hold_it_up_for_ever(wh
 
 def test_a_package_run_without_a_lock_is_not_cut_off_either() -> None:
     assert why_wait((), "dpkg", 10 * PATIENCE) == "a package run is under way (dpkg)"
+
+
+def test_unprivileged_lock_named_like_a_package_manager_expires() -> None:
+    assert "apt" in why_wait([lock("apt", uid=1000)], "", PATIENCE - 1)
+    assert why_wait([lock("apt", uid=1000)], "", PATIENCE) == ""
