@@ -423,7 +423,7 @@ def _named(name: str, value: object, wrong: object) -> Callable[[], None]:
     homes = [
         module
         for full, module in sys.modules.items()
-        if full.startswith("trialboot.core") and vars(module).get(name) is value
+        if full.startswith("trialboot.") and vars(module).get(name) is value
     ]
     for home in homes:
         setattr(home, name, wrong)

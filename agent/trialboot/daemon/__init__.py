@@ -1,4 +1,4 @@
-"""trialbootd: the only long-running process. It holds the trial, starts workers, and waits.
+"""trialbootd: the daemon. It holds the trial, starts workers, and waits.
 
 It sleeps until a timer is due, a job of systemd has ended, a package hook has left a note, boot
 files have changed, or somebody calls a method on the bus (`process.Daemon` is that loop). Then it
